@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "log/format/scan.h"
 #include "record/batch_build.h"
 
 #define CHECKPOINT_SUFFIX     ".checkpoint"
@@ -80,16 +81,53 @@ int metadata_checkpoint_range(struct io *io,
     return 0;
 }
 
+static int checkpoint_open(struct io *io,
+                           const char *dir,
+                           struct metadata_checkpoint id,
+                           struct io_file **file)
+{
+    char name[64], path[METADATA_PATH_BYTES];
+    checkpoint_name(id, name);
+    int result = path_of(path, dir, name);
+    return result == 0 ? io_disk_open(io, path, IO_OPEN_READ, file) : result;
+}
+
+static int verify_batches(struct scan *scan)
+{
+    bool ends_with_footer = false;
+    enum scan_result result;
+    for (uint32_t i = 0; (result = scan_next(scan)) == SCAN_BATCH && scan->header.magic == 2; i++)
+        ends_with_footer = i > 0 && (scan->header.attributes & BATCH_CONTROL) != 0;
+    if (result == SCAN_FAILED) return (int)scan->error;
+    return result == SCAN_END && ends_with_footer ? 0 : -EBADMSG;
+}
+
+int metadata_checkpoint_verify(struct io *io,
+                               struct mem *mem,
+                               const char *dir,
+                               struct metadata_checkpoint id)
+{
+    struct io_file *file;
+    int result = checkpoint_open(io, dir, id, &file);
+    if (result != 0) return result;
+    int64_t size = io_disk_size(io, file);
+    struct scan scan;
+    scan_begin(&scan, io, mem, SCAN_WINDOW_LARGE);
+    scan.crc = true;
+    scan_seek(&scan, file, 0, (uint64_t)MAX(size, 0));
+    result = size < 0 ? (int)size : verify_batches(&scan);
+    scan_end(&scan);
+    io_disk_close(io, file);
+    return result;
+}
+
 int metadata_checkpoint_slice(struct io *io,
                               const char *dir,
                               struct metadata_checkpoint id,
                               struct metadata_slice *slice)
 {
-    char name[64], path[METADATA_PATH_BYTES];
     struct io_file *file;
-    checkpoint_name(id, name);
-    int result = path_of(path, dir, name);
-    if (result == 0) result = io_disk_open(io, path, IO_OPEN_READ, &file);
+    int result = checkpoint_open(io, dir, id, &file);
     if (result != 0) return result;
     slice->size = io_disk_size(io, file);
     int64_t got = slice->size;

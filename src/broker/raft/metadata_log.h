@@ -44,6 +44,14 @@ MUST_USE int metadata_checkpoint_slice(struct io *io,
                                        struct metadata_checkpoint id,
                                        struct metadata_slice *slice);
 
+/* Check that a checkpoint file consists of whole batches with valid CRCs, and ends with a footer.
+ * It is read through a temporary buffer from `mem`. 0; -EBADMSG: it is corrupt; or another -errno.
+ */
+MUST_USE int metadata_checkpoint_verify(struct io *io,
+                                        struct mem *mem,
+                                        const char *dir,
+                                        struct metadata_checkpoint id);
+
 /* What a checkpoint or a segment holds, one record at a time. `control`: key and value are a
  * control record's. False from a callback ends the walk. */
 struct metadata_reader {

@@ -139,7 +139,8 @@ static void drop_download(struct raft *raft)
     raft->rewrite.snapshot = NULL;
 }
 
-bool raft_snapshot_is_intact(struct view bytes)
+/* Whole batches with valid checksums, the last of them the footer. */
+static bool snapshot_is_intact(struct view bytes)
 {
     struct batch_scan scan = batch_scan_of(bytes);
     struct batch_header header;
@@ -170,7 +171,7 @@ int raft_download(struct raft *raft,
     memcpy(buf->data + update->offset, update->bytes.data, update->bytes.size);
     if (update->offset + update->bytes.size < update->snapshot_bytes) return 0;
     struct view bytes = view_of(buf->data, buf->size_bytes);
-    return raft_snapshot_is_intact(bytes) ? raft_history_check_snapshot(raft, bytes) : -EBADMSG;
+    return snapshot_is_intact(bytes) ? raft_history_check_snapshot(raft, bytes) : -EBADMSG;
 }
 
 static int download(struct raft *raft, const struct quorum_update *update)

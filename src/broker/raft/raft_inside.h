@@ -224,9 +224,6 @@ struct raft_traffic raft_peers_traffic(const struct raft *raft);
 /* Carry out what a response of the leader requires. */
 void raft_follow(struct raft *raft, const struct quorum_update *update);
 
-/* Whole batches with valid checksums, the last of them the footer. */
-bool raft_snapshot_is_intact(struct view bytes);
-
 /* Add a QUORUM_UPDATE_SNAPSHOT to `*snapshot`, which the caller owns; its first bytes replace it.
  * 1: it is complete and intact; 0: more must follow; or -errno. */
 MUST_USE int raft_download(struct raft *raft,

@@ -23,6 +23,7 @@
 #include "gen/vote_response.h"
 #include "log/format/disk.h"
 #include "log/format/scan.h"
+#include "sys/memory.h"
 
 #define RAFT_SNAPSHOT_PIECE_BYTES                                                                  \
     (1u << 20)                      /* One answer of FetchSnapshot carries at most this.           \
@@ -222,26 +223,30 @@ struct snapshot_read {
     struct fetch_snapshot_response *response;
     struct metadata_checkpoint id;
     struct metadata_slice slice;
+    struct memory_share memory;
+    int verify_error;
 };
 
+/* Chunks split batches, so the whole file is verified with the last one, when it is in the page
+ * cache. The response does not depend on that: the fetching node verifies its own copy. */
 static int64_t raft_snapshot_read(struct io *io, void *argument)
 {
     struct snapshot_read *read = argument;
-    return metadata_checkpoint_slice(io, read->raft->dir, read->id, &read->slice);
+    const char *dir = read->raft->dir;
+    int result = metadata_checkpoint_slice(io, dir, read->id, &read->slice);
+    if (result == 0 && read->slice.position + read->slice.count == read->slice.size)
+        read->verify_error = metadata_checkpoint_verify(io, &read->memory.mem, dir, read->id);
+    return result;
 }
 
-/* Only a snapshot that fits into one response is verified: other pieces split its batches. */
 static void resign_if_snapshot_damaged(const struct snapshot_read *read)
 {
     struct raft *raft = read->raft;
     struct raft_event storage;
-    struct view bytes = view_of(read->slice.bytes, read->slice.count);
     if (raft->failed != NULL || quorum_role(raft->quorum) != QUORUM_LEADER ||
         quorum_sole_voter(raft->quorum))
         return;
-    bool corrupt =
-        read->op.result == 0 && bytes.size == read->slice.size && !raft_snapshot_is_intact(bytes);
-    if (!corrupt && !disk_is_unreadable(read->op.result)) return;
+    if (!disk_is_unreadable(read->verify_error) && !disk_is_unreadable(read->op.result)) return;
     if (!quorum_resign_damaged(raft->quorum, raft_event(raft, &storage))) return;
     say(raft->node->say, SAY_WARN, SAY_IN_CONTROLLER,
         "resigning as the active controller: the metadata snapshot at offset %lld in \"%s\" is damaged" SEE_METADATA_LOG_DAMAGED,
@@ -302,6 +307,7 @@ void raft_handle_fetch_snapshot(struct shard *shard, struct request *request)
         .id = {wanted.snapshot.end, wanted.snapshot.epoch},
         .slice = { .position = wanted.position,     .bytes = bytes,          .room = room},
     };
+    memory_share(&read->memory, raft->node->mem, 0);
     read->op.done = raft_snapshot_done;
     raft->reads++;
     log_job(raft->log, &read->op, raft_snapshot_read, read);
