@@ -55,6 +55,29 @@ static const struct {
     [LOG_LOSS_SNAPSHOT] = {"remote-snapshot", "have lost their producer snapshot"                },
 };
 
+/* The server lists indexes without their records as an empty tail, wherever they are in the log. */
+static bool stands_for_earlier_segments(const struct log_preview *preview,
+                                        const struct log_loss *loss)
+{
+    const struct log_evidence *seen = &preview->seen;
+    return loss->place == LOG_LOSS_TAIL && loss->start == loss->end && !seen->has_loss_marker &&
+           seen->watermark <= loss->start && seen->lacking.end > 0 &&
+           seen->lacking.end <= loss->start;
+}
+
+/* If the tail only proves that the oldest segments are lost, report that loss alone. */
+static void merge_tail_into_head(struct log_preview *preview)
+{
+    struct log_loss *head = loss_list_find(&preview->losses, LOG_LOSS_HEAD);
+    struct log_loss *tail = loss_list_find(&preview->losses, LOG_LOSS_TAIL);
+    if (head == NULL || tail == NULL) return;
+    bool in_head =
+        stands_for_earlier_segments(preview, tail) && preview->seen.lacking.end <= head->end;
+    if (!in_head && log_plan_remembered_head(&preview->seen, &preview->plan) == NULL) return;
+    head->state = LOG_LOSS_CERTAIN;
+    loss_list_remove(&preview->losses, tail);
+}
+
 static void report_loss(struct check_partition *part, const struct log_loss *loss)
 {
     const struct log_preview *preview = &part->preview;
@@ -86,6 +109,7 @@ void check_plan_problems(struct check_partition *part,
                          const struct check_directory *directory,
                          bool reported)
 {
+    merge_tail_into_head(&part->preview);
     const struct log_preview *preview = &part->preview;
     for (uint32_t i = 0; i < preview->losses.count; i++) {
         const struct log_loss *loss = &preview->losses.items[i];
@@ -140,9 +164,12 @@ static void print_loss(const struct check_partition *part, const struct log_loss
     struct dump *dump = part->dump;
     dump_line(dump, "damage", "  damage:");
     if (dump->json) dump_text(dump, "path", part->path);
-    dump_text(dump, "kind", places[loss->place].name);
-    dump_number(dump, "firstOffset", loss->start);
-    if (loss->end > loss->start) dump_number(dump, "lastOffset", loss->end - 1);
+    bool earlier = stands_for_earlier_segments(&part->preview, loss);
+    struct offset_span offsets =
+        earlier ? part->preview.seen.lacking : (struct offset_span){loss->start, loss->end};
+    dump_text(dump, "kind", earlier ? "incomplete" : places[loss->place].name);
+    dump_number(dump, "firstOffset", offsets.start);
+    if (offsets.end > offsets.start) dump_number(dump, "lastOffset", offsets.end - 1);
     dump_bool(dump, "certain", loss->state != LOG_LOSS_SUSPECTED);
     if (log_loss_is_range(loss) && loss->state != LOG_LOSS_SUSPECTED)
         print_bytes(dump, loss->segment, loss->at_bytes, loss->end_bytes);

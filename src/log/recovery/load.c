@@ -157,14 +157,20 @@ static void load_report_missing(const struct load *load)
 }
 
 /* Report truncated and lost records to the operator. */
-static void load_report(const struct log *log)
+static void load_report(const struct load *load)
 {
+    const struct log *log = load->log;
+    const struct log_loss *head = log_plan_remembered_head(&load->seen, &load->plan);
     const struct log_recovery *found = &log->recovery;
     if (found->cut_bytes > 0)
         log_report(log, "was recovered to offset %lld: truncated %llu invalid bytes in \"%s\"",
                    (long long)log->end, (unsigned long long)found->cut_bytes,
                    log_dir_path(log).text);
-    if (found->durable_lost > 0)
+    if (head != NULL)
+        log_report(log,
+                   "still lacks offsets %lld to %lld: its oldest segments are missing from \"%s\"",
+                   (long long)head->start, (long long)head->end - 1, log_dir_path(log).text);
+    else if (found->durable_lost > 0)
         log_report(
             log,
             "has lost offsets %lld to %lld: the log in \"%s\" ends below its recovery point; "
@@ -256,7 +262,7 @@ static void load_finish(struct log_work *work, int64_t result)
     if (result == 0) log->reload_end = 0;
     if (result == 0 && !offline) {
         load_ready(load);
-        load_report(log);
+        load_report(load);
         load_report_loss(load);
     } else {
         load_failed(load, (int)result);

@@ -139,7 +139,8 @@ struct load {
         uint32_t count;
         int64_t first, last;
     } orphans;
-    struct offset_span shortened; /* Covers the lost ends of recovered segments. */
+    struct offset_span unflushed_head; /* The same for the oldest ones, above the recovery point. */
+    struct offset_span shortened;      /* Covers the lost ends of recovered segments. */
     struct load_stored stored;
     int64_t recover_from; /* Segments from this base on are scanned; INT64_MAX: none. */
     struct load_replay replay;
@@ -256,6 +257,9 @@ MUST_USE int load_producers_snapshot(struct load *load, int64_t at_most);
 MUST_USE int load_each(struct load *load, int64_t from, int64_t to, int (*feed)(struct load *load));
 
 /* ---- load_loss.c ----------------------------------------------------------------------------- */
+
+/* Widen log_evidence.lacking to these offsets. */
+void load_note_lacking(struct load *load, struct offset_span offsets);
 
 /* After load_list(): read PARTITION_STATE_NAME and MISSING_SEGMENTS_NAME, and judge the orphans. */
 MUST_USE int load_read_losses(struct load *load);

@@ -153,5 +153,6 @@ int load_check_segment_end(struct load *load, const struct segment *segment, int
     if (load->shortened.end == 0) load->shortened.start = gap.start;
     load->shortened.end = gap.end;
     load->seen.lacks_segments = true;
+    load_note_lacking(load, gap);
     return 0;
 }

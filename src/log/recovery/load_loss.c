@@ -107,13 +107,34 @@ static int take_state_line(void *context, struct partition_state_line line)
                                                                                          : -ENOMEM;
 }
 
+void load_note_lacking(struct load *load, struct offset_span offsets)
+{
+    struct offset_span *all = &load->seen.lacking;
+    all->start = all->end == 0 ? offsets.start : MIN(all->start, offsets.start);
+    all->end = MAX(all->end, offsets.end);
+}
+
+/* Recovery goes on without such a segment, but neither retention nor DeleteRecords explains it. */
+static void note_unflushed_head(struct load *load, int64_t base)
+{
+    const struct log_evidence *seen = &load->seen;
+    int64_t start = MAX(base, seen->checkpoint_start);
+    if (!seen->head_is_known && base > seen->deleted_max && start < seen->first_base &&
+        load->unflushed_head.end == 0)
+        load->unflushed_head = (struct offset_span){start, seen->first_base};
+}
+
 /* Indexes without their segment. `next_base` is that of the next segment, or -1. */
 static int note_orphan(struct load *load, struct load_base *at, int64_t next_base)
 {
     bool is_inner = load->seen.first_base < at->base && next_base >= 0;
     enum log_orphan orphan = log_plan_orphan(&load->seen, load->policy, at->base, is_inner);
     load_discard(at, LOAD_INDEXES);
-    if (orphan == LOG_ORPHAN_HARMLESS) return 0;
+    if (orphan == LOG_ORPHAN_HARMLESS) {
+        note_unflushed_head(load, at->base);
+        return 0;
+    }
+    load_note_lacking(load, (struct offset_span){at->base, next_base < 0 ? INT64_MAX : next_base});
     if (load->orphans.count++ == 0) load->orphans.first = at->base;
     load->orphans.last = at->base;
     /* The hole may be checked before the config is known, so the state file must prove it. */
@@ -308,6 +329,11 @@ void load_report_loss(const struct load *load)
     const struct log *log = load->log;
     report_holes(load);
     report_unproven_holes(load);
+    if (load->unflushed_head.end > 0)
+        log_report(
+            log, "may have lost offsets %lld to %lld: its oldest segments are missing from \"%s\"",
+            (long long)load->unflushed_head.start, (long long)load->unflushed_head.end - 1,
+            log_dir_path(log).text);
     if (load->corrected_epochs.size_bytes > 0)
         log_report(log, "has corrected a flipped bit in \"%s\"",
                    log_path(log, CHECKPOINT_EPOCHS).text);

@@ -217,3 +217,14 @@ struct log_plan log_plan_of(const struct log_evidence *seen, struct log_policy p
                                      .place = LOG_LOSS_SNAPSHOT});
     return plan;
 }
+
+const struct log_loss *log_plan_remembered_head(const struct log_evidence *seen,
+                                                const struct log_plan *plan)
+{
+    const struct log_loss *head = &plan->losses[0];
+    bool lacks_head = plan->loss_count > 0 && head->place == LOG_LOSS_HEAD &&
+                      head->start < head->end && !head->sparse;
+    bool rest_is_intact = plan->action == LOG_ACTION_KEEP && plan->end == seen->watermark &&
+                          !seen->has_loss_marker && seen->lacking.end <= plan->first_base;
+    return lacks_head && rest_is_intact && seen->recovery_point - 1 == plan->end ? head : NULL;
+}

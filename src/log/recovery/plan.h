@@ -73,6 +73,8 @@ struct log_evidence {
     bool lacks_snapshot;             /* See log_lost_snapshot(). */
     bool lacks_segments;             /* Only indexes remain of a segment or of its end. */
     bool lacks_held_segments; /* The same, but they are holes unless the topic is compacted. */
+    struct offset_span
+        lacking; /* Covers both, for reports. Its end is INT64_MAX if no segment follows. */
 };
 
 /* ---- the plan -------------------------------------------------------------------------------- */
@@ -100,6 +102,12 @@ struct log_plan {
 };
 
 struct log_plan log_plan_of(const struct log_evidence *seen, struct log_policy policy);
+
+/* For reports. log_await_copy() remembers lost oldest segments by a recovery point one past the
+ * end, which the plan lists as a tail. Returns their entry in `plan` if that explains the tail, or
+ * NULL. */
+const struct log_loss *log_plan_remembered_head(const struct log_evidence *seen,
+                                                const struct log_plan *plan);
 
 /* ---- what the inspection must know to read on ------------------------------------------------ */
 

@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 from batches import batch
 from dohle import Node, check_dohle, run_dohle
+from nodes import Cluster, wait_for
 from topic_client import create, fetch, list_offsets, produce_errors
 
 # For each topic: its start, its end and the damage. The segments begin at 0, 2 and 4.
@@ -80,3 +81,38 @@ def test_the_plan_is_what_a_start_does(clean):
             assert node.stop() == 0
             assert ("`dohle repair newest 0`" in check_dohle("log", "check", directory / "newest-0", status=status).stdout) == (status == 1)
             node.start()
+
+
+@pytest.mark.parametrize("clean", [True, False])
+def test_a_missing_segment_file_is_a_lost_tail_only_at_the_end(clean):
+    cases = {"oldest": ([0], [("head", 0, 1)]), "both": ([0, 4], [("head", 0, 1), ("tail", 4, 5)]), "compact": ([2], [("incomplete", 2, 3)])}
+    with Node({"log.cleaner.enable": "false"}) as node:
+        directory = Path(node.directory)
+        for topic in cases:
+            create(node, topic, 1, {"segment.bytes": 1048576, "retention.ms": -1, "cleanup.policy": "compact" if topic == "compact" else "delete"})
+            node.kcat("-P", "-t", topic, "-k", "key", "-X", "batch.num.messages=1", data=(b"x" * 360000 + b"\n") * 6)
+        assert node.stop() == 0
+        if not clean:
+            (directory / ".kafka_cleanshutdown").unlink()
+        for topic, (bases, expected) in cases.items():
+            for base in bases:
+                (directory / f"{topic}-0/{base:020}.log").unlink()
+            found = check(directory)(topic, "damage")
+            assert [(line["kind"], line["firstOffset"], line.get("lastOffset")) for line in found] == expected
+            assert found[-1]["certain"]
+
+
+def test_a_replica_that_waits_for_its_oldest_segment_has_no_lost_tail():
+    with Cluster(controllers=["dohle"], brokers=["dohle"] * 2) as cluster:
+        cluster.start().create_topic("t", assignment=[[1, 2]], configs={"segment.bytes": "1048576"})
+        cluster.kcat("-P", "-t", "t", "-X", "batch.num.messages=1", data=(b"x" * 360000 + b"\n") * 3)
+        node = cluster[1]
+        assert (cluster[2].stop(), node.stop()) == (0, 0)
+        (node.directory / f"t-0/{0:020}.log").unlink()
+        for starts in 1, 2:
+            node.start()
+            wait_for("the replica to go offline", lambda starts=starts: node.output(100000).count("t-0 is offline until") >= starts)
+            node.stop()
+            assert [(line["kind"], line["certain"]) for line in check(node.directory)("t", "damage")] == [("head", True)]
+        assert "t-0 still lacks offsets 0 to 1" in node.output(100000)
+        assert "below its recovery point" not in node.output(100000)
