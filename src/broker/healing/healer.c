@@ -44,11 +44,13 @@ struct healer {
     int64_t progress_ms;    /* Monotonic: when the round last advanced. */
     const char *obstacle;   /* See struct replica_damage. */
     bool needs_replacement; /* A range of this round can be healed only with the whole log. */
+    int64_t commit_before;  /* The start of a range that must not share a rewrite, or -1. */
 
     struct log_loss range; /* The current one, or the last one. */
     int64_t offset;        /* The next that is wanted of it. */
     int64_t patched_end;   /* Of the last patch, or the start of the range. */
     bool is_whole;         /* No offset of it was passed over. */
+    bool shares_rewrite;   /* The rewrite also has the patches of earlier ranges. */
     bool is_streak;        /* The source has sent the offsets before `offset`. */
     bool has_intact_peer;  /* A replica in the ISR has sent or compacted it, and has no damage. */
     bool peer_compacted;   /* Such a replica lacks offsets of it because of compaction. */
@@ -220,8 +222,9 @@ static int64_t choose(struct healer *healer, struct replica *replica)
     struct log *log = replica->log;
     struct log_loss after = {.start = healer->range.start, .end = healer->range.end + 1};
     const struct log_loss *range = range_from(log, &after);
-    if (log_heal_status(replica->node->logs) == LOG_OK &&
-        (range == NULL || !log_heal_covers(replica->node->logs, range, range->start)))
+    healer->shares_rewrite = log_heal_status(replica->node->logs) == LOG_OK;
+    if (healer->shares_rewrite && (range == NULL || range->start == healer->commit_before ||
+                                   !log_heal_covers(replica->node->logs, range, range->start)))
         return commit(replica->node);
     if (range == NULL && !healer->needs_replacement) replacement_cancel(replica, CAUSE_HEALING);
     if (range == NULL) return end_round(replica->node, replica);
@@ -318,6 +321,17 @@ static const char *risk_of(const struct heal_splice *splice)
            "`dohle repair TOPIC PARTITION --accept-loss` takes it all the same";
 }
 
+/* A range that waits for the operator discards the patches of its whole rewrite. So the round
+ * starts again, and commits the earlier ranges first. No rewrite can keep an unreadable range. */
+static void retry_earlier_ranges(struct healer *healer)
+{
+    if (!healer->shares_rewrite || healer->range.unreadable ||
+        healer->range.start <= healer->commit_before)
+        return;
+    healer->commit_before = healer->range.start;
+    healer->range = (struct log_loss){.start = -1, .end = -1};
+}
+
 /* The search has reached the end of the range. */
 static int64_t end_range(struct healer *healer,
                          struct replica *replica,
@@ -333,6 +347,9 @@ static int64_t end_range(struct healer *healer,
         healer->obstacle =
             replaces ? "the whole log must be fetched again" : risk_of(&healer->splice);
         log_heal_end(replica->node->logs);
+        /* After other refusals a copy may still fit, by the size that a rewrite would change. */
+        if (!replaces && healer->splice.unreplayed && healer->splice.transactional)
+            retry_earlier_ranges(healer);
         healer->state = HEALER_CHOOSING;
         return GO_ON;
     }
@@ -566,6 +583,7 @@ static int64_t begin_round(struct node *node)
         .state = HEALER_CHOOSING,
         .key = replica->key,
         .progress_ms = now_ms,
+        .commit_before = -1,
         .range = {.start = -1, .end = -1}
     };
     replica->damage.healing->search_ms = now_ms + 1;
