@@ -35,6 +35,8 @@ const char *store_explain(int16_t error, bool *final)
     case KAFKA_NONE: return "is loading or busy; try again";
     case KAFKA_UNKNOWN_TOPIC_OR_PARTITION:
         return "does not exist yet; its creation needs offsets.topic.replication.factor brokers";
+    case STORE_UNCONFIRMED:
+        return "may not exist yet, but the controller cannot confirm that; run `dohle cluster health`";
     case KAFKA_NOT_ENOUGH_REPLICAS:
     case KAFKA_NOT_ENOUGH_REPLICAS_AFTER_APPEND:
         return "has fewer in-sync replicas than min.insync.replicas";

@@ -19,6 +19,7 @@
 /* These stand for problems that have no error code in Kafka. */
 #define STORE_TOPIC_DELETED KAFKA_RESOURCE_NOT_FOUND
 #define STORE_IMAGE_FULL    KAFKA_POLICY_VIOLATION
+#define STORE_UNCONFIRMED   KAFKA_NOT_CONTROLLER
 
 /* How much of the topic the image holds. */
 struct store_position {

@@ -258,15 +258,27 @@ static void advance(struct registry_store *store)
 
 /* ---- a registry without a topic -------------------------------------------------------------- */
 
+/* KAFKA_NONE: the topic is absent. A controller needs disk space and memory to confirm that. */
+static int16_t probe_result(const struct store_probe *probe, int16_t call_error)
+{
+    if (call_error != KAFKA_NONE || probe->out.topics.count != 1) return STORE_UNCONFIRMED;
+    switch (probe->out.topics.items->error_code) {
+    case KAFKA_NONE: return KAFKA_NONE;
+    case KAFKA_KAFKA_STORAGE_ERROR:
+    case KAFKA_NOT_CONTROLLER:
+    case KAFKA_REQUEST_TIMED_OUT: return STORE_UNCONFIRMED;
+    default: return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    }
+}
+
 static void probed(struct controller_call *call, int16_t error)
 {
     struct registry_store *store = container_of(call, struct registry_store, reader.probe.call);
     struct store_probe *probe = &store->reader.probe;
-    bool is_absent = error == KAFKA_NONE && probe->out.topics.count == 1 &&
-                     probe->out.topics.items->error_code == KAFKA_NONE;
+    int16_t result = probe_result(probe, error);
     arena_free(&probe->arena);
     store->reader.load.target = (struct store_position){.leader_epoch = -1};
-    end_listed(&store->reader.client, is_absent ? KAFKA_NONE : KAFKA_UNKNOWN_TOPIC_OR_PARTITION, 0);
+    end_listed(&store->reader.client, result, 0);
 }
 
 /* This node's metadata may lack a topic to which another node has already written. So the registry
