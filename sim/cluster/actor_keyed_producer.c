@@ -34,9 +34,10 @@ struct producer {
     uint32_t pause_ms;    /* The longest, between batches. */
     uint32_t writes_left; /* In the transaction. */
     bool commit, sent_large_batch;
-    int64_t added_at;  /* The metadata offset when the batch's partition was added. */
-    bool stale_leader; /* The last Produce went to a broker that had not applied it. */
-    bool stale_add;    /* The last AddPartitionsToTxn went to a deposed coordinator. */
+    int64_t added_at;         /* The metadata offset when the batch's partition was added. */
+    bool stale_leader;        /* The last Produce went to a broker that had not applied it. */
+    bool stale_add;           /* The last AddPartitionsToTxn went to a deposed coordinator. */
+    uint32_t unanswered_ends; /* EndTxn requests of this epoch. They may still take effect. */
     struct batch_plan {
         uint32_t partition, count;
         struct chance content; /* A retry draws the same records from it. */
@@ -148,6 +149,7 @@ static void send_to_coordinator(struct producer *self, int16_t api, const void *
     if (node_id == 0) return;
     if (api == API_ADD_PARTITIONS_TO_TXN)
         self->stale_add = inspect_uses_deposed_coordinator(actor->world, node_id);
+    if (api == API_END_TXN) self->unanswered_ends++;
     actor_send(actor, node_id, api, 3, request);
 }
 
@@ -215,13 +217,14 @@ static void step(struct actor *actor)
 /* A timeout ends the producer's epoch. A leader that has deleted the producer's batches accepts any
  * sequence, also that of a delayed retry, and then rejects the next one. A leader with old metadata
  * may verify the batch with a former coordinator, which does not know that the partition was added.
- * A former coordinator also confirms a partition of a transaction that its successor has ended. */
+ * A former coordinator also confirms a partition of a transaction that its successor has ended.
+ * In this version of the protocol, a delayed EndTxn ends a later transaction of the same epoch. */
 static bool succeeded(struct producer *self, int16_t error)
 {
     bool fenced = error == KAFKA_PRODUCER_FENCED || error == KAFKA_INVALID_PRODUCER_EPOCH ||
                   error == KAFKA_INVALID_TXN_STATE || error == KAFKA_INVALID_PRODUCER_ID_MAPPING;
     bool unverified = error == KAFKA_TRANSACTION_ABORTABLE && self->state == PRODUCE &&
-                      (self->stale_leader || self->stale_add);
+                      (self->stale_leader || self->stale_add || self->unanswered_ends > 0);
     bool forgotten = error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER &&
                      keyed_partition(self->actor.world, self->batch.partition)->start > 0;
     if (!((fenced || unverified) && self->type == KEYED_TRANSACTIONAL) && !forgotten)
@@ -240,7 +243,7 @@ static void on_init(struct producer *self, const struct init_producer_id_respons
     self->id = in->producer_id;
     self->epoch = in->producer_epoch;
     memset(self->sequences, 0, sizeof(self->sequences));
-    self->writes_left = 0;
+    self->writes_left = self->unanswered_ends = 0;
     self->state = CHOOSE;
 }
 
@@ -285,6 +288,7 @@ static void on_produce(struct producer *self, const struct produce_response *in)
 
 static void on_end(struct producer *self, const struct end_txn_response *in)
 {
+    self->unanswered_ends--;
     if (!succeeded(self, in->error_code)) return;
     self->actor.world->counts[COUNT_KEYED_TRANSACTIONS]++;
     self->state = CHOOSE;
