@@ -136,7 +136,7 @@ void servers_start(struct world *world, struct server *server)
     if (server->repair_us == 0) remove_outdated_copies(world, server);
     world_trace(world, "%s starts", server->name);
     server->impaired = server->impaired && server->repair_us != 0;
-    server->has_served = false;
+    server->has_served = server->exit_explained = false;
     cluster_launch(&server->base);
     if (server->base.node != NULL) return;
     if (!may_exit(world, server))
@@ -179,7 +179,9 @@ void servers_turn(struct world *world, struct server *server, const struct io *i
     crash_evidence_check(world, server);
     if (node_error(process) != 0 && world->mistakes.begun)
         server->absent_us = INT64_MAX; /* Until the operator has looked at it. */
-    else if (node_error(process) != 0 && !may_exit(world, server))
+    else if (node_error(process) != 0 && may_exit(world, server))
+        server->exit_explained = true;
+    else if (node_error(process) != 0 && !server->exit_explained)
         history_violation(&world->history, "%s fails without a fault: %s", server->name,
                           cluster_last_words(&server->base));
     if (process->stop_requested) servers_stop(world, server);

@@ -52,6 +52,7 @@ struct server {
     bool needs_restart;
     bool metadata_disk_full; /* Between sick_disk_begin() and sick_disk_end(). */
     bool has_served;         /* This process has reached PROCESS_SERVING. */
+    bool exit_explained; /* Its failure has a known cause, whose log line may leave `base.said`. */
     bool stopping;
     uint32_t wipes, removed_copies;
     uint32_t kills_left;                       /* Of a crash loop, */
