@@ -490,8 +490,11 @@ static void rebuild_continue(struct follower *follower)
         follower_resume(follower);
         return;
     }
-    enum tier_lookup lookup =
-        tier_find_epoch(replica, follower->rebuild.epoch, follower->rebuild.offset, &found);
+    int32_t epoch = follower->rebuild.epoch;
+    int64_t offset = follower->rebuild.offset;
+    enum tier_lookup lookup = follower->rebuild.last_tiered
+                                  ? tier_find_last_tiered(replica, epoch, offset, &found)
+                                  : tier_find_epoch(replica, epoch, offset, &found);
     follower->rebuild.waiting = lookup == TIER_LOADING;
     if (lookup == TIER_LOADING) return;
     if (lookup == TIER_NOT_FOUND)

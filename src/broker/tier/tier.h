@@ -47,6 +47,12 @@ MUST_USE enum tier_lookup tier_find_epoch(struct replica *replica,
                                           int64_t offset,
                                           struct tier_found *out);
 
+/* The same for the leader's last tiered offset: a segment that ends with it is preferred. */
+MUST_USE enum tier_lookup tier_find_last_tiered(struct replica *replica,
+                                                int32_t epoch,
+                                                int64_t offset,
+                                                struct tier_found *out);
+
 /* A new follower starts at the end of a copy that has `offset`. TIER_NOT_FOUND: it might then skip
  * local records that the copy is not yet known to have. */
 MUST_USE enum tier_lookup tier_find_start(struct replica *replica, int64_t offset);

@@ -104,6 +104,23 @@ enum tier_lookup tier_find_epoch(struct replica *replica,
     return TIER_FOUND;
 }
 
+enum tier_lookup tier_find_last_tiered(struct replica *replica,
+                                       int32_t epoch,
+                                       int64_t offset,
+                                       struct tier_found *out)
+{
+    struct tier_partition *p = NULL;
+    enum tier_lookup result = loaded_partition(replica, &p);
+    if (result != TIER_FOUND) return result;
+    const struct remote_segment *ending = remote_index_find_ending(&p->index, epoch, offset);
+    if (ending != NULL) {
+        *out = (struct tier_found){ending, ending->offset_end};
+        return TIER_FOUND;
+    }
+    tier_metadata_refresh(p->metadata, REFRESH_AGE_MS); /* It may be there for the next attempt. */
+    return tier_find_epoch(replica, epoch, offset, out);
+}
+
 enum tier_lookup tier_find_start(struct replica *replica, int64_t offset)
 {
     struct tier_partition *p = NULL;

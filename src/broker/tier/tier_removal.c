@@ -280,6 +280,24 @@ static const struct remote_segment *next_to_verify(const struct tier_partition *
     return segment != NULL ? segment : remote_removal_missing(state);
 }
 
+/* A copy that ends in an abandoned branch covers nothing, but tier_find_start() admits no follower
+ * until its common part is compared. Returns the end of such parts that cross `covered_end`. */
+static int64_t abandoned_common_end(const struct tier_partition *p,
+                                    const struct remote_lineage *lineage,
+                                    int64_t covered_end)
+{
+    int64_t end = covered_end;
+    for (uint32_t i = remote_index_first_reaching(&p->index, covered_end);
+         i < remote_index_count(&p->index); i++) {
+        const struct remote_segment *copy = remote_index_at(&p->index, i);
+        if (copy->offset_first >= covered_end) break;
+        int64_t usable_end = remote_index_usable_end(copy, lineage);
+        if (remote_index_readable(copy) && usable_end < copy->offset_end)
+            end = MAX(end, usable_end);
+    }
+    return end;
+}
+
 static void verify(struct tier_partition *p, struct log *log, const struct remote_log *state)
 {
     enum tier_verdict verdict = tier_identity_verdict(p->tier);
@@ -291,7 +309,11 @@ static void verify(struct tier_partition *p, struct log *log, const struct remot
     int64_t end = remote_index_covered_end(&p->index, &state->lineage, state->local_start,
                                            REMOTE_USE_COMPARE);
     if (end > state->local_start) tier_identity_refresh(p->tier);
-    end = tier_match_end(p, log, state, end);
+    int64_t compare_end = p->leader_epoch >= 0 && verdict == TIER_STORE_OURS
+                              ? abandoned_common_end(p, &state->lineage, end)
+                              : end;
+    int64_t matched_end = tier_match_end(p, log, state, compare_end);
+    end = MIN(end, matched_end);
     if (!fenced) end = MAX(state->local_start, MIN(end, log_remote_end(log)));
     log_set_remote_end(log, verdict == TIER_STORE_OURS ? end : state->local_start);
     if (!fenced || p->task != NULL) return;

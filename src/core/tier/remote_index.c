@@ -467,6 +467,20 @@ const struct remote_segment *remote_index_find_epoch(const struct remote_index *
     return best;
 }
 
+const struct remote_segment *remote_index_find_ending(const struct remote_index *index,
+                                                      int32_t epoch,
+                                                      int64_t offset)
+{
+    uint32_t position = position_above(index, offset);
+    const struct remote_segment *best = NULL;
+    for (const struct remote_segment *segment;
+         (segment = containing(index, offset, &position)) != NULL;)
+        if (segment->offset_end - 1 == offset &&
+            remote_segment_epoch_at(segment, offset) == epoch && finished_later(segment, best))
+            best = segment;
+    return best;
+}
+
 int64_t remote_index_covered_end(const struct remote_index *index,
                                  const struct remote_lineage *lineage,
                                  int64_t offset,

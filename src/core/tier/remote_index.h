@@ -145,6 +145,12 @@ const struct remote_segment *remote_index_find_epoch(const struct remote_index *
                                                      int32_t epoch,
                                                      int64_t offset);
 
+/* The same, among the segments whose last offset is `offset`. Such a segment belongs entirely to
+ * every log that has `epoch` there, while a longer one may end in an abandoned branch. */
+const struct remote_segment *remote_index_find_ending(const struct remote_index *index,
+                                                      int32_t epoch,
+                                                      int64_t offset);
+
 /* How far the offsets from `offset` on are covered without a gap by readable segments of the
  * lineage; `offset` if it is not covered. A segment that ends in an abandoned branch counts only if
  * an entirely valid one follows, since a new follower could not start from its producer snapshot.
