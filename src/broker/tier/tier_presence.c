@@ -244,13 +244,20 @@ static void describe_remedy(const struct tier_presence *check,
     int64_t first = MAX(segment->offset_first, log_start(replica->log));
     int64_t covered = remote_index_covered_end(&p->index, &lineage, first, REMOTE_USE_REPLACE_COPY);
     int64_t remote_end = MIN(segment->offset_end, log_local_start(replica->log));
+    int64_t listed =
+        remote_index_covered_end(&p->index, &lineage, first, REMOTE_USE_COUNT_AS_COPIED);
     arena_reset(&p->tier->scratch);
-    if (covered < remote_end)
+    if (covered < remote_end && listed >= remote_end)
+        (void)snprintf(remedy, REMEDY_BYTES,
+                       "restore it; other segments also have the offsets %lld to %lld, but this "
+                       "broker has not verified them; run `dohle tier check %s --config FILE`",
+                       (long long)covered, (long long)remote_end - 1, p->topic);
+    else if (covered < remote_end)
         (void)snprintf(remedy, REMEDY_BYTES,
                        "restore it, because only this segment may have the offsets %lld to %lld, "
                        "or give them up with `dohle topic delete-records %s --partition %d "
                        "--before-offset %lld`",
-                       (long long)covered, (long long)remote_end - 1, p->topic, p->name.partition,
+                       (long long)listed, (long long)remote_end - 1, p->topic, p->name.partition,
                        (long long)remote_end);
     else if (p->leader_epoch < 0 && replica->replicated && covered < segment->offset_end)
         (void)snprintf(

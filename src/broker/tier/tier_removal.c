@@ -292,7 +292,8 @@ static int64_t abandoned_common_end(const struct tier_partition *p,
         const struct remote_segment *copy = remote_index_at(&p->index, i);
         if (copy->offset_first >= covered_end) break;
         int64_t usable_end = remote_index_usable_end(copy, lineage);
-        if (remote_index_readable(copy) && usable_end < copy->offset_end)
+        bool checked = remote_index_evidence(copy).objects != REMOTE_OBJECTS_UNCHECKED;
+        if (remote_index_readable(copy) && checked && usable_end < copy->offset_end)
             end = MAX(end, usable_end);
     }
     return end;
