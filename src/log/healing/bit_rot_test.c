@@ -682,6 +682,27 @@ static void a_rebuilt_index_does_not_confirm_a_flipped_base_offset(void **state)
     assert_int_equal(rig_ask(rig, log, LOG_MAX_TIMESTAMP, &query), LOG_E_DAMAGED);
 }
 
+static int64_t cleaner_offset_after_flip(struct rig *rig, uint8_t bits)
+{
+    struct view text = VIEW("0\n1\nt 0 1\n");
+    rig_stop(rig);
+    assert_int_equal(disk_replace(rig->io, rig->dir, CHECKPOINT_CLEANER, text), 0);
+    flip_in(rig, disk_join(rig->dir, CHECKPOINT_CLEANER), text.size - 2, bits);
+    rig_start(rig);
+    return rig_log(rig)->checkpoint.cleaner;
+}
+
+static void a_cleaner_checkpoint_with_two_flipped_bits_is_ignored(void **state)
+{
+    struct rig *rig = *state;
+    for (int i = 0; i < 3; i++)
+        append(rig, rig_log(rig));
+    roll(rig, rig_log(rig));
+    assert_int_equal(cleaner_offset_after_flip(rig, 0x00), 1);
+    assert_int_equal(cleaner_offset_after_flip(rig, 0x02), 1);
+    assert_int_equal(cleaner_offset_after_flip(rig, 0x03), -1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -742,6 +763,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             a_wrong_epoch_of_a_deleted_batch_is_healed_if_the_batch_reappears, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(a_rebuilt_index_does_not_confirm_a_flipped_base_offset,
+                                        rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(a_cleaner_checkpoint_with_two_flipped_bits_is_ignored,
                                         rig_open, rig_close),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

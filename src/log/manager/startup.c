@@ -398,6 +398,18 @@ typedef bool checkpoint_taker(struct log_directory *directory,
                               enum checkpoint_kind kind,
                               const struct checkpoint_entry *entry);
 
+/* Above the true cleaner offset, compaction could remove a tombstone but keep its key's old value.
+ * Without the file it only repeats its work, so a doubt is enough to ignore it. */
+static bool is_doubtful(struct logs *logs,
+                        enum checkpoint_kind kind,
+                        const char *path,
+                        struct view text)
+{
+    uint32_t difference = 0;
+    return kind == CHECKPOINT_OF_CLEANER &&
+           bit_flip_detect(logs->io, path, text, &difference) == 0 && difference != 0;
+}
+
 static int open_checkpoint(struct log_directory *directory,
                            enum checkpoint_kind kind,
                            checkpoint_taker *take)
@@ -423,6 +435,11 @@ static int open_checkpoint(struct log_directory *directory,
     bool enough = true;
     if (text.size > 0 && !checkpoint_valid(text, true)) { /* An empty file has no entries. */
         logs_say(logs, "ignoring the malformed checkpoint file \"%s\"", path.text);
+    } else if (is_doubtful(logs, kind, path.text, text)) {
+        logs_say(
+            logs,
+            "ignoring the checkpoint file \"%s\", which is damaged or was edited; compaction starts over",
+            path.text);
     } else {
         struct checkpoint_reader reader = checkpoint_read(text, true);
         struct checkpoint_entry entry;
