@@ -7,7 +7,7 @@
 #   make tidy      the rules that a program can check
 #   make install   program, library, header, manual, completions under PREFIX (/usr/local), below DESTDIR
 #   make V=1       print each command in full
-#   make B=other   build into another folder
+#   make B=other   build into another folder, and optimize all code as for a package
 #   make DOHLE_DEBUG_INFO=-g   with the variables, for a debugger (use with B=)
 #   make CC=clang  the other compiler
 #   make PLATFORM=posix   without Linux's own calls: src/sys/platform/README.md
@@ -24,6 +24,8 @@ ifeq ($(origin CXX),default)
 CXX     = $(if $(findstring clang,$(CC)),$(subst clang,clang++,$(CC)),g++)
 endif
 AR     ?= ar
+NM     ?= nm
+OBJCOPY ?= objcopy
 PKG_CONFIG ?= pkg-config
 # For the generators, which run here also when $(CC) is a cross compiler.
 HOSTCC ?= $(CC)
@@ -46,19 +48,25 @@ endif
 DOHLE_DEBUG_INFO ?= -g1
 # Sanitizer reports need only line tables, and instrumented code compiles much faster at -O1.
 OPT     ?= $(if $(SAN)$(TSAN),-O1 -g1,$(SPEED) $(DOHLE_DEBUG_INFO) $(HARDEN))
-# These mostly wait for a server, a disk or a person, so their size matters more than their speed.
-# Their unwind tables are part of the debug information.
-SMALL    = admin check client console copy http log/healing log/replica registry schemas security/sasl security/tls tier \
-           $(addprefix broker/,audit clock config fault healing monitoring problems provision raft registry settings telemetry tier) \
-           $(addprefix core/,balance raft registry streams_group telemetry) \
-           $(addprefix cli/,admin backup client diagnose log mirror node program repair schema server testing tier top wire)
-$(patsubst %,$(B)/src/%/%.o,$(SMALL)): private SPEED = -Os -fno-asynchronous-unwind-tables
-# Schema validation runs for every record, and a TLS session for every request.
-$(B)/src/schemas/data/%.o: private SPEED = -O2
-$(B)/src/security/tls/tls_session.o: private SPEED = -O2
 SPEED    = -O2
-# Some compilers define _FORTIFY_SOURCE themselves.
-HARDEN   = -fPIE -fstack-protector-strong -fstack-clash-protection -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2
+# A newcomer waits for the build in build/, so that one optimizes less where no user waits for the CPU.
+# Every other folder, such as that of a package, gets -O2 throughout.
+ifeq ($(B),build)
+# These handle records or requests, or run at the start, but mostly wait for a peer, a store or a disk.
+WAITING  = admin cli client console copy http log/healing log/replica registry schemas security/sasl security/tls tier \
+           $(addprefix broker/,audit clock config fault healing monitoring problems provision raft registry settings telemetry tier) \
+           $(addprefix core/,balance raft registry streams_group telemetry)
+# These commands send a few requests and print the responses.
+COMMANDS = check $(addprefix admin/,moves repair tasks) $(addprefix cli/,admin backup diagnose mirror program repair schema tier top)
+$(patsubst %,$(B)/src/%/%.o,$(WAITING)): private SPEED = -O1
+$(patsubst %,$(B)/src/%/%.o,$(COMMANDS)): private SPEED = -O0
+# These run for every record or request.
+$(patsubst %,$(B)/src/%/%.o,cli/records schemas/data) $(B)/src/security/tls/tls_session.o: private SPEED = -O2
+endif
+# Most test files take longer to optimize than to run. The log's crash and damage matrices are the exception.
+$(B)/%_test.o: private OPT = $(if $(filter log_crash_% log_damage_% log_fault_%,$(@F)),-O1,-O0) $(DOHLE_DEBUG_INFO) -fPIE
+# Some compilers define _FORTIFY_SOURCE themselves. It needs optimization.
+HARDEN   = -fPIE -fstack-protector-strong -fstack-clash-protection -U_FORTIFY_SOURCE $(if $(filter -O0,$(SPEED)),,-D_FORTIFY_SOURCE=2)
 # The isa-l CRC and OpenSSL choose by cpuid at run time, so the baseline stays generic.
 CPPFLAGS += -D_GNU_SOURCE -Isrc -I$(B)
 # sim/ includes its own headers by folder too, and unit tests include test/rig/ or test/storage/rig/.
@@ -96,13 +104,6 @@ DARWIN_RULES = $(if $(APPLE),,$(shell sed -n 's/^WRAP.[a-z_]*, \([a-z_]*\),.*/-W
 LDFLAGS += $(if $(filter posix,$(PLATFORM)),$(DARWIN_RULES))
 ifdef SAN
 SANFLAGS = -fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer -DDOHLE_SLOW_ASSERTS
-# Most test files take longer to optimize than to run. The log's crash and damage matrices are the exception.
-$(B)/%_test.o: private OPT = $(if $(filter log_%,$(@F)),-O1,-O0) -g1
-ifndef FUZZ
-# Over a hundred test programs are linked, and mold takes a quarter of the time. glibc rejects the
-# packed relocations of mold 1.10, so sanitized builds have none.
-LDFLAGS += $(if $(shell command -v mold),-fuse-ld=mold -Xlinker --no-fork)
-endif
 endif
 ifdef TSAN
 SANFLAGS = -fsanitize=thread -fno-omit-frame-pointer
@@ -130,12 +131,15 @@ SANFLAGS += -fsanitize=fuzzer-no-link
 endif
 # A section for each function and object, for the linker to leave out.
 SECTIONS = -ffunction-sections -fdata-sections
-CFLAGS  += $(CSTD) $(WARN) $(OPT) $(SECTIONS) $(SANFLAGS)
+CFLAGS  += -pipe $(CSTD) $(WARN) $(OPT) $(SECTIONS) $(SANFLAGS)
 # Nothing is thrown and nothing asks for a type at run time.
 CXXFLAGS += -std=c++17 -Wall -Wextra $(if $(STRICT),-Werror) $(OPT) $(SECTIONS) $(SANFLAGS) -fno-exceptions -fno-rtti
 # Packed relocations: a pointer in a table costs a bit of file instead of 24 bytes. What nobody calls
 # is left out. Symbols are bound at the start: the loader and the libraries' names need not stay mapped.
-LDFLAGS += $(SANFLAGS) $(if $(PORTABLE),,-static-libgcc $(if $(SAN),,-z pack-relative-relocs)) -Wl,-z,now -Wl,--gc-sections
+LDFLAGS += $(SANFLAGS) $(if $(PORTABLE),,-static-libgcc $(if $(TESTING),,-z pack-relative-relocs)) -Wl,-z,now -Wl,--gc-sections
+# mold links the test programs in a quarter of the time. glibc rejects the packed relocations of mold 1.10.
+TESTING  = $(SAN)
+LDFLAGS += $(if $(TESTING),$(if $(FUZZ),,$(call once,mold,if command -v mold >/dev/null; then echo -fuse-ld=mold -Xlinker --no-fork; fi)))
 LDFLAGS += -Wl,-z,relro -Wl,-z,noexecstack $(if $(STATIC),,-pie)
 
 FOLDERS  = base wire core record text sys regex io log tier security net client admin broker schemas serde http registry console check copy
@@ -173,12 +177,12 @@ $(B)/compile_commands.json: Makefile $(sort $(dir $(C_FILES)))
 # schemac reads schema/ and writes $(B)/gen/*.h (one per message) and $(B)/gen/*.c (tables).
 $(B)/schemac: $(wildcard tools/schemac*.c tools/schemac*.h) tools/output.c tools/output.h
 	@mkdir -p $(@D)
-	$(call step,CC)$(HOSTCC) $(CSTD) $(WARN) -O1 -g -D_GNU_SOURCE -Itools -Isrc $(filter %.c,$^) -o $@ $(HOST_JSON)
+	$(call step,CC)$(HOSTCC) $(CSTD) $(WARN) -g1 -D_GNU_SOURCE -Itools -Isrc $(filter %.c,$^) -o $@ $(HOST_JSON)
 
 TABLE_TOOLS = $(B)/metricc $(B)/configc $(B)/problemc $(B)/apic
 $(TABLE_TOOLS): $(B)/%: tools/%.c tools/output.c tools/output.h
 	@mkdir -p $(@D)
-	$(call step,CC)$(HOSTCC) $(CSTD) $(WARN) -O1 -g -D_GNU_SOURCE $(filter %.c,$^) -o $@ $(HOST_JSON)
+	$(call step,CC)$(HOSTCC) $(CSTD) $(WARN) -g1 -D_GNU_SOURCE $(filter %.c,$^) -o $@ $(HOST_JSON)
 
 # The stamp is a piece of makefile that names the generated sources: make reads it, and makes it
 # first if it is old. A generated file that would not change is not touched.
@@ -340,8 +344,16 @@ $(B)/guided/commit.o: $(B)/commit.c
 	@mkdir -p $(@D)
 	$(call step,CC)$(CC) $(CFLAGS) -DDOHLE_BUILD='"profile-guided"' -c $< -o $@
 
-$(addprefix $(B)/guided/,dohle dohle-shared-openssl dohle-portable): $(GUIDED:%.c=$(B)/guided/%.o) $(B)/guided/commit.o $(UNGUIDED)
+GUIDED_PROGRAMS = $(addprefix $(B)/guided/,dohle dohle-shared-openssl dohle-portable)
+ifeq ($(B),build)
+# Like a package, it needs objects that are optimized throughout.
+$(GUIDED_PROGRAMS): FORCE
+	@$(MAKE) --no-print-directory B=$(B)/optimized $(B)/optimized/guided/$(@F)
+	@mkdir -p $(@D) && ln -f $(B)/optimized/guided/$(@F) $@
+else
+$(GUIDED_PROGRAMS): $(GUIDED:%.c=$(B)/guided/%.o) $(B)/guided/commit.o $(UNGUIDED)
 	$(call step,LINK)$(CC) $(LDFLAGS) -flto=auto $(SECTIONS) $(filter %.o,$^) $(LINK_ALL) $(PROTOBUF) $(LIBS) -o $@
+endif
 
 # ---- the simulator: make sim ARGS="FIRST COUNT [--world=controller] [--trace] [--twice]" -----------
 $(B)/sim/seeds: $(B)/sim/seeds.o $(B)/libsim.a $(B)/libcli.a $(B)/libdohle.a $(B)/libgen.a
@@ -351,8 +363,29 @@ sim: $(B)/sim/seeds
 	@$< $(ARGS)
 
 # ---- tests: src/x/y_test.c is a cmocka program over libdohle.a -----------------------------------
-$(TEST_BINS): $(B)/%: $(B)/%.o $(B)/test/lib/cmocka_hooks.o $(B)/libdohle.a $(B)/libgen.a $(B)/libsim.a $(B)/libcli.a
-	$(call step,LINK)$(CC) $(LDFLAGS) $(filter %.o,$^) -Wl,--start-group $(B)/libcli.a $(B)/libsim.a $(B)/libdohle.a $(B)/libgen.a -Wl,--end-group $(LIBS) -Wl,--no-as-needed $(call libs,cmocka) -o $@
+TEST_LIBRARIES = $(B)/test/lib/cmocka_hooks.o $(B)/libcli.a $(B)/libsim.a $(B)/libdohle.a $(B)/libgen.a
+LINK_TEST = $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(LIBS) -Wl,--no-as-needed $(call libs,cmocka) -o $@
+
+$(TEST_BINS): $(B)/%: $(B)/%.o $(TEST_LIBRARIES)
+	$(call step,LINK)$(CC) $(LDFLAGS) $(LINK_TEST)
+
+# The runner links only one program for each folder: `$(B)/src/x/unit-tests y_test` does what $(B)/src/x/y_test does.
+# These tests replace functions, which must not affect others. So they keep their own programs, which the folder's program starts.
+ALONE = $(addprefix $(B)/,src/io/posix/object/folder_test src/io/posix/posix_kernel_test src/record/crc_plain_test \
+        sim/scenarios/controller_gate_test sim/scenarios/group_gate_test)
+
+# A test's object, with its main() renamed.
+$(B)/%_test.part: $(B)/%_test.o
+	@[ "$$($(NM) --extern-only --defined-only --format=just-symbols $< | grep -v '^__')" = main ] || \
+		{ echo "$*_test.c has global symbols besides main. Make them static, or add the test to ALONE in the Makefile." >&2; exit 1; }
+	@$(OBJCOPY) --redefine-sym main=$(*F)_test_main $< $@
+
+FOLDER_TESTS = $(addsuffix unit-tests,$(sort $(dir $(TEST_BINS))))
+$(foreach test,$(TEST_BINS),$(eval $(dir $(test))unit-tests: $(test)$(if $(filter $(test),$(ALONE)),,.part)))
+$(FOLDER_TESTS): private TESTING = 1
+$(FOLDER_TESTS): test/lib/unit_tests.c $(TEST_LIBRARIES)
+	$(call step,LINK)$(CC) $(CFLAGS) -D_GNU_SOURCE -D'UNIT_TESTS=$(patsubst %.part,UNIT_TEST(%),$(notdir $(filter %.part,$^)))' \
+		$(LDFLAGS) $(filter %.c %.part,$^) $(LINK_TEST)
 
 # The runner starts its own makes, and tests the program in build/.
 test check:
