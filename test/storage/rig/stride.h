@@ -1,6 +1,6 @@
 /* stride.h - which points the crash and fault tests try.
  *
- * Every SWEEP_STRIDE-th one, 25 by default, and with a journal every SWEEP_JOURNAL_STRIDE-th, 149
+ * Every SWEEP_STRIDE-th one, 5 by default, and with a journal every SWEEP_JOURNAL_STRIDE-th, 149
  * by default. 0 omits those runs. test/storage/sweeps tries more. */
 #pragma once
 
@@ -12,7 +12,7 @@ static inline uint64_t stride_step(bool journal)
 {
     const char *text = getenv(journal ? "SWEEP_JOURNAL_STRIDE" : "SWEEP_STRIDE");
     if (text != NULL && text[0] != '\0') return strtoull(text, NULL, 10);
-    return journal ? 149 : 25;
+    return journal ? 149 : 5;
 }
 
 static inline bool stride_covers(bool journal)
