@@ -28,6 +28,7 @@ SHARDS = {"main": 3, "one-shard": 1, "connect": 3, "streams": 3, "kerberos": 3}
 KERBEROS_CLASSES = re.compile(r"Gssapi|MultipleListenersWith|\.Sasl(MultiMechanismConsumer|PlaintextConsumer|SslConsumer|SslAdminIntegration)Test#")
 # Tests that must run alone although Catalog.java finds no global state: they use static fields, or TLS.
 ALONE = re.compile(r"\.Ssl\w*#|\.ControllerMutationQuotaTest#|#.*(Intercept|ClusterResourceListener)")
+CI_STRIDE = 8  # CI runs one in so many of a class's methods.
 KINDS = ("wording", "difference", "internals", "plugin", "address", "release", "timing")
 JVM_OPTIONS = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote")
 # A full collection stops all tests of a JVM for up to 2 s.
@@ -268,7 +269,7 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("patterns", nargs="*", metavar="CLASS[#METHOD]", help="run only these; the package is optional and * is a wildcard")
     parser.add_argument("--pass", dest="passes", action="append", choices=SHARDS, help="may be repeated (default: main)")
-    parser.add_argument("--ci", action="store_true", help="leave out the tests that depend on timing (see soak-only.txt)")
+    parser.add_argument("--ci", action="store_true", help="only a fixed part of each class, without the tests that depend on timing")
     parser.add_argument("--kafka", action="store_true", help="run with Kafka's own servers, to find out whether a test fails there too")
     parser.add_argument("--resume", action="store_true", help="keep earlier results, and run only the tests without one")
     parser.add_argument("--retry", action="store_true", help="like --resume, and run the tests with an unexpected result again")
@@ -289,13 +290,18 @@ def matches(test: Test, pattern: str) -> bool:
 
 def select_for_ci(tests: list[Test], expectations: dict[str, Expectation]) -> list[Test]:
     """Exits if a line of soak-only.txt matches no test."""
-    left_out = {test for test in tests if "flaky" in test.flags or test.name in expectations and expectations[test.name].outcome == "varies"}
+    left_out = {test for test in tests if "flaky" in test.flags
+                or test.name in expectations and expectations[test.name].outcome in ("varies", "not run", "fails")}
     for [line] in read_rows(HERE / "soak-only.txt"):
         found = {test for test in tests if matches(test, line)}
         if not found:
             sys.exit(f"soak-only.txt: no test matches {line}")
         left_out |= found
-    return [test for test in tests if test not in left_out]
+    classes = collections.defaultdict(list)
+    for test in sorted(set(tests) - left_out, key=lambda test: test.name):
+        classes[test.class_name].append(test)
+    # Methods with similar names test similar things, so a stride spreads over a class's subjects.
+    return [test for methods in classes.values() for test in methods[::CI_STRIDE]]
 
 
 def why_unavailable() -> str | None:

@@ -88,7 +88,6 @@ class CargoSuite:
     only: tuple = ()  # Empty: all tests.
     fault: str = ""  # A rule of docs/faults.md.
     toolchain = "rust"
-    always = True
 
     def ready(self, folder):
         """Leave out of the manifest what no test needs, and link the librdkafka that is here."""
@@ -153,7 +152,6 @@ class LibrdkafkaSuite:
     secured: bool = False  # Connect by SASL_SSL with a client certificate.
     fault: str = ""  # A rule of docs/faults.md.
     toolchain = "rust"  # Its source comes in a crate.
-    always = False  # Minutes of waiting.
 
     def build(self):
         if reason := kafka.available():
@@ -167,7 +165,8 @@ class LibrdkafkaSuite:
     def run(self, address, program, folder, names):
         """Passed, failed."""
         if names:
-            return self.count(self.verdicts(program, folder, address, ["-p1"], {"TESTS": ",".join(names)}))
+            found = self.verdicts(program, folder, address, ["-p1"], {"TESTS": ",".join(names)})
+            return self.count(found | {name: ("FAILED", "was not run") for name in names if number(name) not in map(number, found)})
         aside = {number(name) for name in [*self.not_run, *self.parts, *self.whole]}
         found = self.verdicts(program, folder, address, ["-L", "-Q", "-p6"], {"TESTS_SKIP": ",".join(sorted(aside))}) if self.others else {}
         found = {name: verdict for name, verdict in found.items() if number(name) not in aside}
