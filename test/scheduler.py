@@ -31,6 +31,7 @@ class Job:
     quick: bool = False  # Part of ./dev test without --all.
     after: list[str] = field(default_factory=list)  # Names of jobs; those that are not in the run are ignored.
     cases: list[str] = field(default_factory=list)  # Patterns of the selected cases; empty for all.
+    first: bool = False  # Starts before the other jobs of its class, as do the jobs that it waits for.
     on_disk: bool = False  # Otherwise its temporary directory is in memory, if there is room.
 
 
@@ -57,10 +58,11 @@ def weighted(schedule: str, name: str, command: list[str]) -> Job:
 
 
 def longest_first(jobs: list[Job]) -> list[Job]:
-    """Sort by a job's own time plus the longest chain of jobs that wait for it."""
-    def chain(job: Job) -> float:
-        return job.seconds + max((chain(other) for other in jobs if job.name in other.after), default=0)
-    return sorted(jobs, key=chain, reverse=True)
+    """Sort by `first`, and then by a job's own time plus the longest chain of jobs that wait for it."""
+    def rank(job: Job) -> tuple[bool, float]:
+        later = [rank(other) for other in jobs if job.name in other.after]
+        return job.first or any(first for first, _ in later), job.seconds + max((seconds for _, seconds in later), default=0)
+    return sorted(jobs, key=rank, reverse=True)
 
 
 def next_job(waiting: list[Job], running: list[Job], cores: float) -> Job | None:

@@ -1,4 +1,4 @@
-# Runs the stages of .ci/run side by side, runs the quick tests on other distributions, and tests the macOS packages on Macs.
+# Runs the parts of .ci/run side by side, runs the quick tests on other distributions, and tests the macOS packages on Macs.
 # For main, it then publishes the manual's site.
 # For a tag vVERSION, it then builds every package and attaches the files to a GitHub release.
 name: CI
@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [quick, long, one-shard, posix, interop, release]
+        part: [test, one-shard, posix, interop, release]
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     container:
@@ -45,12 +45,14 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: .ci/run ${{ matrix.stage }}
+      - run: .ci/run ${{ matrix.part }}
+        env:
+          DOHLE_CI_BASE: ${{ github.event.pull_request.base.sha }}
       - name: Keep the logs of a failed run
         if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: test-logs-${{ matrix.stage }}
+          name: test-logs-${{ matrix.part }}
           path: build/logs
 
   distributions:

@@ -1,4 +1,4 @@
-# Runs the simulator on seeds that depend on the date. The log starts with DOHLE_SEED=N, which repeats the run.
+# Runs the simulator on seeds that depend on the date, and on its deliberate bugs. The log starts with DOHLE_SEED=N, which repeats the run.
 name: Nightly
 
 on:
@@ -20,7 +20,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - run: ./dev soak test/sim/run-soak
+      - run: ./dev soak test/sim/run-soak sim/bugs sim/clang
       - name: Keep the logs of a failed run
         if: failure()
         uses: actions/upload-artifact@v4
