@@ -53,9 +53,10 @@ SPEED    = -O2
 # Every other folder, such as that of a package, gets -O2 throughout.
 ifeq ($(B),build)
 # These handle records or requests, or run at the start, but mostly wait for a peer, a store or a disk.
-WAITING  = admin cli client console copy http log/healing log/replica registry schemas security/sasl security/tls tier \
+WAITING  = admin cli client console copy http io/posix/object registry schemas security/sasl security/tls tier \
+           $(addprefix log/,healing remote replica) \
            $(addprefix broker/,audit clock config fault healing monitoring problems provision raft registry settings telemetry tier) \
-           $(addprefix core/,balance raft registry streams_group telemetry)
+           $(addprefix core/,balance raft registry streams_group telemetry tier)
 # These commands send a few requests and print the responses.
 COMMANDS = check $(addprefix admin/,moves repair tasks) $(addprefix cli/,admin backup diagnose mirror program repair schema tier top)
 $(patsubst %,$(B)/src/%/%.o,$(WAITING)): private SPEED = -O1
@@ -224,10 +225,13 @@ $(EMBEDDING): private CFLAGS += $(if $(LTO),-fno-lto)
 $(EMBEDDING): private export CCACHE_DISABLE = 1
 
 # The same in every kind of build: libprotobuf is not instrumented, and it throws exceptions.
-ADAPTER := $(patsubst %.cc,$(B)/%.pic,$(wildcard src/serde/*.cc))
-$(ADAPTER): $(B)/src/serde/%.pic: src/serde/%.cc $(wildcard src/serde/protobuf_*.h) src/schemas/proto_flat.h src/text/json_tree/json_tree.h src/text/json_tree/json_number.h
+# Its files are compiled as one, because libprotobuf's headers take most of the time.
+ADAPTER_SOURCES := $(wildcard src/serde/*.cc)
+ADAPTER := $(B)/src/serde/protobuf_adapter.pic
+$(ADAPTER): $(ADAPTER_SOURCES) $(wildcard src/serde/protobuf_*.h) src/schemas/proto_flat.h src/text/json_tree/json_tree.h src/text/json_tree/json_number.h
 	@mkdir -p $(@D)
-	$(call step,CXX)$(CXX) -Isrc $(call cflags,protobuf) -std=c++17 -Wall -Wextra $(if $(STRICT),-Werror) -O1 -DNDEBUG $(filter-out -fPIE,$(HARDEN)) -fPIC -fvisibility=hidden -c $< -o $@
+	$(call step,CXX)$(CXX) -Isrc $(call cflags,protobuf) -std=c++17 -Wall -Wextra $(if $(STRICT),-Werror) -O1 -DNDEBUG $(filter-out -fPIE,$(HARDEN)) -fPIC -fvisibility=hidden \
+		$(addprefix -include ,$(filter-out $<,$(ADAPTER_SOURCES))) -c $< -o $@
 
 $(B)/src/serde/protobuf_adapter.so: $(ADAPTER)
 	$(call step,LINK)$(CXX) -shared -s -Wl,-z,now,-z,relro,-z,noexecstack $^ $(call libs,protobuf) -o $@

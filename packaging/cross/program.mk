@@ -32,9 +32,9 @@ CFLAGS   += $(HARDEN) -Wno-missing-field-initializers
 CXXFLAGS += $(HARDEN) -Wno-missing-designated-field-initializers
 
 PROGRAM_SOURCES := $(filter-out src/record/crc.c src/serde/protobuf_shared.c,$(SOURCES)) $(NOT_LINKED) $(CLI)
-OBJECTS := $(PROGRAM_SOURCES:%.c=$(B)/%.o) $(SHIMS:%.cc=$(B)/%.o) $(ADAPTER:%.pic=%.o) $(GEN_C:%.c=%.o) $(B)/commit.o
+OBJECTS := $(PROGRAM_SOURCES:%.c=$(B)/%.o) $(SHIMS:%.cc=$(B)/%.o) $(ADAPTER_SOURCES:%.cc=$(B)/%.o) $(GEN_C:%.c=%.o) $(B)/commit.o
 $(OBJECTS): $(O)/headers
-$(ADAPTER:%.pic=%.o): private CXXFLAGS += -fexceptions -frtti -DNDEBUG -Wno-unused-parameter
+$(ADAPTER_SOURCES:%.cc=$(B)/%.o): private CXXFLAGS += -fexceptions -frtti -DNDEBUG -Wno-unused-parameter
 
 # Zig compiles the C and C++ libraries when it first links for a target; -Os is for those.
 $(O)/dohle: $(OBJECTS) $(wildcard $(O)/lib/*.a)
