@@ -203,7 +203,10 @@ class LibrdkafkaSuite:
 
     def verdicts(self, program, folder, address, arguments, environment):
         """By test: PASSED, FAILED or SKIPPED, and the last that was said of it."""
-        with tempfile.TemporaryDirectory() as scratch:  # Tests leave files where they run.
+        with tempfile.TemporaryDirectory() as parent:  # Tests leave files where they run.
+            scratch = Path(parent, "tests")
+            scratch.mkdir()
+            Path(parent, "src").symlink_to(folder.parent / "src")  # 0053_stats reads its schema there.
             configuration = Path(scratch) / "test.conf"
             configuration.write_text(self.configuration(address))
             (Path(scratch) / "Makefile").write_text(".PHONY: java\njava:\n\t$(MAKE) -C java TransactionProducerCli.class\n")
@@ -215,13 +218,13 @@ class LibrdkafkaSuite:
         output = re.sub(r"\x1b\[[0-9;]*m", "", output)
         found = {}
         for name in re.findall(r"=+ Running test (\S+) =", output):
-            said = re.findall(rf"^\[{name} +/ *[0-9.]+s\] (.*)", output, re.M)
+            said = re.findall(rf"^\[{name} */ *[0-9.]+s\] (.*)", output, re.M)
             passed = any(line.startswith("=") and f"Test {name} PASSED" in line for line in said)
             skipped = [line.partition("SKIPPING TEST: ")[2] for line in said if "SKIPPING TEST: " in line]
             failed = re.search(rf'^### Test "{name}\b.*" failed at .*\n.*', output, re.M)
             if skipped:
                 found[name] = "SKIPPED", skipped[0]
-            elif passed and not failed and re.search(rf"^\[{name} .*\] {name}: duration 0\.\d+ms$", output, re.M):
+            elif passed and not failed and re.search(rf"^\[{name} */.*\] {name}: duration 0\.\d+ms$", output, re.M):
                 found[name] = "SKIPPED", "all of its parts are left out"
             elif passed and not failed:
                 found[name] = "PASSED", ""
