@@ -8,6 +8,7 @@
 #include "gen/incremental_alter_configs_response.h"
 #include "log/partition/partition_dir.h"
 #include "sim/clients/actor.h"
+#include "sim/cluster/disks/progress.h"
 #include "sim/cluster/inspect.h"
 #include "sim/cluster/servers.h"
 
@@ -30,7 +31,8 @@ struct phase {
     int64_t epoch;                        /* Of its registration when the fault began. */
     int64_t ends[HISTORY_PARTITIONS_MAX]; /* Of the data partitions. */
     bool exposed[WORLD_PARTITIONS_MAX];   /* See is_exposed(). */
-    int32_t paused_id;                    /* The former active controller. */
+    uint32_t stranded; /* Bit i: data partition i may wait for the blocked shard. */
+    int32_t paused_id; /* The former active controller. */
     struct controller_call call;
     bool calling;
 };
@@ -113,7 +115,8 @@ static void require_fenced(struct phase *phase, struct server *server, int64_t e
 static const struct ledger *find_stuck(struct phase *phase)
 {
     for (uint32_t i = 0; i < world_data_partitions(phase->world); i++)
-        if (inspect_ledger(phase->world, i)->end <= phase->ends[i])
+        if ((phase->stranded & 1U << i) == 0 &&
+            inspect_ledger(phase->world, i)->end <= phase->ends[i])
             return inspect_ledger(phase->world, i);
     return NULL;
 }
@@ -133,51 +136,76 @@ static bool only_transactions_write(const struct world *world)
     return writers == transactors;
 }
 
-/* Whether all writers need a partition that only the broker with the blocked shard may lead. */
-static bool writers_need_blocked_broker(const struct phase *phase)
+/* Whether only the broker with the blocked shard may lead the partition, and no server could have
+ * avoided that. A network stall from before the faults can take the last healthy follower out of
+ * the ISR just after they begin. */
+static bool is_stranded(const struct phase *phase, const struct world_partition *partition)
 {
     const struct world *world = phase->world;
-    if (phase->blocked == NULL) return false;
+    return phase->blocked != NULL && partition->leader < 0 &&
+           partition->elr == 1U << phase->server->id &&
+           (phase->exposed[partition - world->partitions] || world->network_stalls);
+}
+
+/* A stranded partition that all writers may be waiting for, or NULL. */
+static const struct world_partition *find_awaited(const struct phase *phase)
+{
+    const struct world *world = phase->world;
     for (uint32_t i = 0; i < world->partition_count; i++) {
         const struct world_partition *partition = &world->partitions[i];
         const char *name = partition->ledger.name;
         struct view topic = {.data = (const uint8_t *)name, .size = strcspn(name, "-")};
         bool is_needed = partition->ledger.log >= 0 ||
                          (topic_is_internal(topic) && only_transactions_write(world));
-        if (phase->exposed[i] && is_needed && partition->leader < 0 &&
-            partition->elr == 1U << phase->server->id)
-            return true;
+        if (is_needed && is_stranded(phase, partition)) return partition;
     }
-    return false;
+    return NULL;
 }
 
-/* A network stall from before the faults can take the last healthy follower out of the ISR just
- * after they begin. Only the broker with the blocked shard may then lead. */
-static bool stall_left_only_blocked_broker(const struct phase *phase)
+static void report_stuck(struct phase *phase)
 {
-    const struct world *world = phase->world;
-    for (uint32_t i = 0;
-         phase->blocked != NULL && world->network_stalls && i < world->partition_count; i++)
-        if (world->partitions[i].leader < 0 && world->partitions[i].elr == 1U << phase->server->id)
-            return true;
-    return false;
+    if (find_stuck(phase) != NULL)
+        history_violation(&phase->world->history, "I23: %s commits nothing %s",
+                          find_stuck(phase)->name, phase->name);
+}
+
+/* The writers wait for a stranded partition, so another client writes to the others. */
+static void require_progress_of_others(struct phase *phase)
+{
+    struct world *world = phase->world;
+    struct progress progress = {0};
+    for (uint32_t i = 0; i < world_data_partitions(world); i++)
+        if (is_stranded(phase,
+                        container_of(inspect_ledger(world, i), struct world_partition, ledger)))
+            phase->stranded |= 1U << i;
+    progress_write_to(world, &progress, ~phase->stranded);
+    (void)run_until(phase, all_commit, PROGRESS_US);
+    progress_write_to(world, &progress, 0);
+    report_stuck(phase);
+    phase->stranded = 0;
+}
+
+static void note_ends(struct phase *phase)
+{
+    for (uint32_t i = 0; i < world_data_partitions(phase->world); i++)
+        phase->ends[i] = inspect_ledger(phase->world, i)->end;
 }
 
 static void require_progress(struct phase *phase)
 {
     struct world *world = phase->world;
-    for (uint32_t i = 0; i < world_data_partitions(world); i++)
-        phase->ends[i] = inspect_ledger(world, i)->end;
-    if (!run_until(phase, all_commit, PROGRESS_US) &&
-        (writers_need_blocked_broker(phase) || stall_left_only_blocked_broker(phase))) {
+    note_ends(phase);
+    const struct world_partition *awaited =
+        run_until(phase, all_commit, PROGRESS_US) ? NULL : find_awaited(phase);
+    if (awaited != NULL) {
+        require_progress_of_others(phase);
         world_trace(world, "a partition has no other eligible leader, so the shard runs again");
         phase->name = "after a blocked shard runs again";
         phase->blocked = NULL;
+        note_ends(phase);
         (void)run_until(phase, all_commit, PROGRESS_US);
     }
-    if (find_stuck(phase) != NULL)
-        history_violation(&world->history, "I23: %s commits nothing %s", find_stuck(phase)->name,
-                          phase->name);
+    report_stuck(phase);
     world->counts[COUNT_FAILOVERS_SURVIVED]++;
 }
 

@@ -89,6 +89,11 @@ static struct prober *begin_round(struct world *world,
     return prober;
 }
 
+void progress_write_to(struct world *world, struct progress *progress, uint32_t partitions)
+{
+    begin_round(world, progress, 1)->waiting &= partitions;
+}
+
 const struct replica *progress_replica(const struct world *world,
                                        uint32_t server,
                                        uint32_t partition)

@@ -38,6 +38,10 @@ const struct replica *progress_replica(const struct world *world,
 enum disk_condition progress_condition(const struct progress *progress,
                                        const struct replica *replica);
 
+/* While the caller runs the world, write to these data partitions until each has acknowledged a
+ * batch. Bit i is partition i. It replaces the earlier call, so 0 ends the writes. */
+void progress_write_to(struct world *world, struct progress *progress, uint32_t partitions);
+
 /* Run until every partition that must take writes has acknowledged a new one, or report a
  * violation. The data topic must exist. */
 void progress_require_writes(struct world *world, struct progress *progress);
