@@ -144,6 +144,7 @@ static void impair(struct world *world, struct server *server, enum count fault)
     server->impaired = true;
     server->repair_us = later_us(world);
     world->history.troubles++;
+    server->had_disk_error |= fault == FAULT_DISK_ERROR || fault == FAULT_DIRECTORY;
     if (fault == FAULT_DISK_ERROR) {
         server->needs_restart = true; /* A failed log directory stays offline. */
         fail_disk(world, server->base.machine);

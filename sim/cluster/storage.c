@@ -109,7 +109,8 @@ static uint8_t offline_directories(const struct logs *logs)
 }
 
 /* Where nothing was damaged, nothing is healed or reported as lost. Both begin with an entry in the
- * log's list. A failed read or sync can make intact bytes look corrupt, but leaves no hole. */
+ * log's list. A failed read or sync of its own disk can make intact bytes look corrupt, but leaves
+ * no hole. */
 static void check_no_false_damage(struct world *world,
                                   const struct server *server,
                                   const struct world_partition *partition,
@@ -122,9 +123,8 @@ static void check_no_false_damage(struct world *world,
         history_violation(&world->history, "%s: nothing was damaged, but %s reports lost records",
                           partition->ledger.name, server->name);
     const struct log_loss *range = NULL;
-    bool call_failed = server->impaired || world->counts[FAULT_DISK_ERROR] > 0;
     for (uint32_t i = 0; (range = log_damaged_range(log, i)) != NULL; i++)
-        if (range->place != LOG_LOSS_CORRUPT || !(call_failed || range->unreadable))
+        if (range->place != LOG_LOSS_CORRUPT || !server->had_disk_error)
             history_violation(
                 &world->history, "%s: nothing was damaged, but %s lists offsets %lld to %lld as %s",
                 partition->ledger.name, server->name, (long long)range->start,

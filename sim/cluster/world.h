@@ -42,13 +42,14 @@ struct server {
     struct cluster base;
     int32_t id; /* Its index plus one. */
     char name[16];
-    int64_t start_us;  /* While it is down. */
-    int64_t absent_us; /* It is not started before. */
-    int64_t repair_us; /* Of its disk or memory. */
-    int64_t rejoin_us; /* Its outgoing links are restored. */
-    int64_t loss_us;   /* Until then it stays down, waiting for `loss` to become safe. */
-    enum count loss;   /* FAULT_WIPE, FAULT_DAMAGE or FAULT_POWER_CUT. */
-    bool impaired;     /* This process has had a disk or memory fault, and may exit. */
+    int64_t start_us;    /* While it is down. */
+    int64_t absent_us;   /* It is not started before. */
+    int64_t repair_us;   /* Of its disk or memory. */
+    int64_t rejoin_us;   /* Its outgoing links are restored. */
+    int64_t loss_us;     /* Until then it stays down, waiting for `loss` to become safe. */
+    enum count loss;     /* FAULT_WIPE, FAULT_DAMAGE or FAULT_POWER_CUT. */
+    bool impaired;       /* This process has had a disk or memory fault, and may exit. */
+    bool had_disk_error; /* Calls to its disk have failed, in this process or an earlier one. */
     bool needs_restart;
     bool metadata_disk_full; /* Between sick_disk_begin() and sick_disk_end(). */
     bool has_served;         /* This process has reached PROCESS_SERVING. */
