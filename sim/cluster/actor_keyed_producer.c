@@ -38,6 +38,11 @@ struct producer {
     bool stale_leader;        /* The last Produce went to a broker that had not applied it. */
     bool stale_add;           /* The last AddPartitionsToTxn went to a deposed coordinator. */
     uint32_t unanswered_ends; /* EndTxn requests of this epoch. They may still take effect. */
+    struct last_write {
+        int64_t offset; /* Or the partition's end when the epoch began. */
+        bool exists;    /* In this epoch. */
+        bool ended;     /* The producer has ended its transaction, so one marker follows it. */
+    } last_writes[KEYED_PARTITIONS];
     struct batch_plan {
         uint32_t partition, count;
         struct chance content; /* A retry draws the same records from it. */
@@ -214,6 +219,18 @@ static void step(struct actor *actor)
     }
 }
 
+/* Whether the batch's partition has a marker that only a late EndTxn explains. */
+static bool was_ended_by_late_request(const struct producer *self)
+{
+    const struct last_write *last = &self->last_writes[self->batch.partition];
+    const struct contents *contents =
+        &keyed_partition(self->actor.world, self->batch.partition)->contents;
+    uint32_t markers = 0;
+    for (uint32_t i = contents_find(contents, last->offset); i < contents->record_count; i++)
+        markers += contents->records[i].marker;
+    return self->unanswered_ends > 0 && markers > (last->ended ? 1U : 0U);
+}
+
 /* A timeout ends the producer's epoch. A leader that has deleted the producer's batches accepts any
  * sequence, also that of a delayed retry, and then rejects the next one. A leader with old metadata
  * may verify the batch with a former coordinator, which does not know that the partition was added.
@@ -224,7 +241,7 @@ static bool succeeded(struct producer *self, int16_t error)
     bool fenced = error == KAFKA_PRODUCER_FENCED || error == KAFKA_INVALID_PRODUCER_EPOCH ||
                   error == KAFKA_INVALID_TXN_STATE || error == KAFKA_INVALID_PRODUCER_ID_MAPPING;
     bool unverified = error == KAFKA_TRANSACTION_ABORTABLE && self->state == PRODUCE &&
-                      (self->stale_leader || self->stale_add || self->unanswered_ends > 0);
+                      (self->stale_leader || self->stale_add || was_ended_by_late_request(self));
     bool forgotten = error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER &&
                      keyed_partition(self->actor.world, self->batch.partition)->start > 0;
     if (!((fenced || unverified) && self->type == KEYED_TRANSACTIONAL) && !forgotten)
@@ -244,6 +261,11 @@ static void on_init(struct producer *self, const struct init_producer_id_respons
     self->epoch = in->producer_epoch;
     memset(self->sequences, 0, sizeof(self->sequences));
     self->writes_left = self->unanswered_ends = 0;
+    for (uint32_t i = 0; i < KEYED_PARTITIONS; i++) {
+        const struct world_partition *partition = keyed_partition(self->actor.world, i);
+        self->last_writes[i] =
+            (struct last_write){.offset = partition == NULL ? 0 : partition->ledger.end};
+    }
     self->state = CHOOSE;
 }
 
@@ -281,6 +303,8 @@ static void on_produce(struct producer *self, const struct produce_response *in)
         in->responses.items[0].partition_responses.items;
     if (!succeeded(self, result->error_code)) return;
     if (self->batch.acks == -1) check_acknowledged(self, result->base_offset);
+    self->last_writes[self->batch.partition] =
+        (struct last_write){.offset = result->base_offset, .exists = true};
     self->sequences[self->batch.partition] += (int32_t)self->batch.count;
     self->state = self->type == KEYED_TRANSACTIONAL && --self->writes_left == 0 ? END : CHOOSE;
     actor_pause(&self->actor, self->pause_ms);
@@ -290,6 +314,8 @@ static void on_end(struct producer *self, const struct end_txn_response *in)
 {
     self->unanswered_ends--;
     if (!succeeded(self, in->error_code)) return;
+    for (uint32_t i = 0; i < KEYED_PARTITIONS; i++)
+        self->last_writes[i].ended = self->last_writes[i].exists;
     self->actor.world->counts[COUNT_KEYED_TRANSACTIONS]++;
     self->state = CHOOSE;
     /* A long pause leaves the marker as the producer's last batch. */
