@@ -71,7 +71,7 @@ static const struct {
     [FEATURE_BIT_ROT] = {"bit-rot",                   0 },
     [FEATURE_UNREADABLE_SECTORS] = {"unreadable-sectors",        60},
     [FEATURE_ROT_SEGMENTS] = {"rot-segments",              85},
-    [FEATURE_ROT_HEADERS] = {"rot-headers",               65},
+    [FEATURE_ROT_HEADERS] = {"rot-headers",               0 },
     [FEATURE_ROT_INDEXES] = {"rot-indexes",               50},
     [FEATURE_ROT_PARTITION_FILES] = {"rot-partition-files",       50},
     [FEATURE_ROT_CHECKPOINTS] = {"rot-checkpoints",           40},
@@ -194,7 +194,7 @@ static const struct {
 static const char with_mistakes[] =
     "shards,log-dirs,journal,few-open-files,partial-recovery,tiered-storage,"
     "store-faults,last-tiered-offset,remote-retention,damaged-objects,wrong-clocks,"
-    "reassignments,delete-records";
+    "reassignments,delete-records,rot-headers";
 
 const char *features_name(enum feature feature)
 {
@@ -269,6 +269,9 @@ void features_draw(bool features[FEATURES], const struct run_options *options)
     force(features, with, true);
     force(features, without, false);
     draw_mistakes(features, seed);
+    /* With mistakes, it applies to damaged objects instead. */
+    if (features[FEATURE_ROT_HEADERS] && !features[FEATURE_MISTAKES])
+        force(features, "bit-rot,rot-segments", true);
     for (uint32_t i = 0; i < ARRAY_SIZE(groups); i++)
         if (features[groups[i].feature]) force(features, groups[i].needs, true);
     force(features, without, false);

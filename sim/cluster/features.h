@@ -73,7 +73,7 @@ enum feature {
     FEATURE_BIT_ROT,
     FEATURE_UNREADABLE_SECTORS,
     FEATURE_ROT_SEGMENTS,
-    FEATURE_ROT_HEADERS, /* Also the base offsets and leader epochs in them. */
+    FEATURE_ROT_HEADERS, /* Base offsets and leader epochs of batches, in any of these files. */
     FEATURE_ROT_INDEXES,
     FEATURE_ROT_PARTITION_FILES,
     FEATURE_ROT_CHECKPOINTS,

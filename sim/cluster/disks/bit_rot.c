@@ -362,6 +362,10 @@ static void damage_any_file(struct world *world)
     if (at_bytes >= choice.size_bytes) return;
     struct sim_flaw flaw = loses_sector ? sim_flaw_of_sector(at_bytes, choice.size_bytes)
                                         : sim_flaw_of_bit(at_bytes, chance_below(chance, 8));
+    struct view content = sim_node_peek(choice.server->base.machine, choice.path.text);
+    if (!world->features[FEATURE_ROT_HEADERS] &&
+        replica_files_flips_header(choice.path.text, content, &flaw))
+        return;
     if (!changes_high_watermark(&choice, &flaw))
         (void)add_flaw(world, choice.server, choice.path.text, flaw);
 }

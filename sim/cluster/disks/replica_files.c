@@ -49,6 +49,13 @@ enum replica_flaw_kind replica_files_kind_of(struct view segment, const struct s
     return REPLICA_FLAW_CHECKED;
 }
 
+bool replica_files_flips_header(const char *path, struct view content, const struct sim_flaw *flaw)
+{
+    const char *name = strrchr(path, '/') + 1;
+    return (strstr(name, ".log") != NULL || strstr(name, ".checkpoint") != NULL) &&
+           replica_files_kind_of(content, flaw) != REPLICA_FLAW_CHECKED;
+}
+
 bool replica_files_is_placeholder(const struct batch_header *header, struct view batch)
 {
     return log_heal_is_filler(header) && !batch_crc_valid(header, batch);

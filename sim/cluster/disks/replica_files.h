@@ -60,6 +60,10 @@ int64_t replica_files_segment_base(const char *path);
 
 enum replica_flaw_kind replica_files_kind_of(struct view segment, const struct sim_flaw *flaw);
 
+/* Whether the flaw flips a base offset or a leader epoch, in any file that consists of batches: a
+ * segment, also while it is being replaced, or a metadata snapshot. */
+bool replica_files_flips_header(const char *path, struct view content, const struct sim_flaw *flaw);
+
 /* The offsets between the batches that a flaw leaves intact. Empty if it touches no batch. */
 struct offset_range replica_files_offsets_of(struct view segment,
                                              int64_t base,

@@ -10,6 +10,7 @@
 #include "io/sim/sim_object.h"
 #include "log/log_remote.h"
 #include "log/partition/partition.h"
+#include "sim/cluster/disks/replica_files.h"
 #include "sim/cluster/operator/operator_tools.h"
 
 #define CHANCE_STREAM  0x0be8
@@ -184,6 +185,10 @@ static const char *damage(struct world *world, const char *key, enum tier_object
     memcpy(changed, bytes.data, bytes.size);
     uint32_t at = chance_below(&risks->chance, bytes.size);
     bool flips = kind > 1 && object == TIER_OBJECT_LOG;
+    struct sim_flaw flaw = sim_flaw_of_bit(at, 0);
+    if (flips && !world->features[FEATURE_ROT_HEADERS] &&
+        replica_files_flips_header(key, bytes, &flaw))
+        at = BATCH_AT_CRC;
     if (flips) changed[at] ^= (uint8_t)(1U << chance_below(&risks->chance, 8));
     sim_object_write(world->sim, key, view_of(changed, flips ? bytes.size : at));
     free(changed);
