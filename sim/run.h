@@ -3,6 +3,7 @@
  * commands/drill.h runs the commands that copy and move data. */
 #pragma once
 
+#include "sim/checkers/excuse.h"
 #include "sim/cluster/counts.h"
 #include "sim/controller/population.h"
 
@@ -39,6 +40,7 @@ struct run_result {
     uint32_t faults[RUN_FAULTS]; /* That struck. */
     uint64_t counts[COUNTS];     /* Of the other worlds. */
     uint64_t drill_counts[RUN_DRILL_COUNTS_MAX];
+    uint64_t excuses[EXCUSES];
     uint32_t unavailable; /* Bit mask; see sick_disk_series(). */
     char violation[256];  /* Empty: none. */
 };

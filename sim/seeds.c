@@ -1,7 +1,7 @@
 /* seeds.c - `seeds FIRST COUNT [--world=NAME] [--trace] [--twice] [--lax]
  * [--shards=1..8] [--voters=1|3|5] [--with=FEATURE,...] [--without=FEATURE,...] [--jobs=N]
- * [--stop]`: run seeds and tell what they found. Without
- * --world: a broker and its clients.
+ * [--stop] [--check-exceptions]`: run seeds and tell what they found. Without
+ * --world: a broker and its clients. `seeds --exceptions` prints the table of exceptions.
  *
  * Each seed runs in a process of its own, so that one that stops at an assertion or never ends is a
  * violation and not the end; as many at a time as there are cores. What is told comes in the order
@@ -48,6 +48,7 @@ struct totals {
     int64_t simulated_us, used_us; /* The second: of the cores. */
     struct population_told population;
     uint64_t faults[RUN_FAULTS], counts[COUNTS], drill_counts[DRILL_COUNTS];
+    struct excuse_totals excuses;
 };
 
 /* A seed that runs or has run. */
@@ -63,6 +64,7 @@ struct seeds {
     uint64_t first, count;
     bool twice;
     bool stop; /* At the first violation. */
+    bool checks_exceptions;
     uint32_t jobs;
     struct totals totals;
     struct seed ring[SEEDS_AHEAD_MAX]; /* By place modulo its size. */
@@ -176,6 +178,7 @@ static void totals_add(struct totals *totals, const struct run_result *result)
     totals->events += result->events;
     totals->simulated_us += result->simulated_us;
     count_population(&totals->population, &result->population);
+    excuse_add_seed(&totals->excuses, result->excuses);
     for (uint32_t i = 0; i < RUN_FAULTS; i++)
         totals->faults[i] += result->faults[i];
     for (uint32_t i = 0; i < COUNTS; i++)
@@ -245,7 +248,23 @@ static void print_drill(const struct totals *totals)
     print_cluster(totals, COUNT_FIRST_FAULT);
 }
 
-static void print_totals(const struct seeds *seeds, int64_t took_us)
+/* EXCUSE_SAMPLES: the usual rates of such a run are not known. */
+static enum excuse_sample sample_of(const struct run_options *options)
+{
+    static const enum excuse_sample by_world[] = {
+        [RUN_SINGLE] = EXCUSE_IN_SINGLE,   [RUN_CLUSTER] = EXCUSE_IN_CLUSTER,
+        [RUN_CONTROLLER] = EXCUSE_SAMPLES, [RUN_BACKUP] = EXCUSE_IN_BACKUP,
+        [RUN_MIRROR] = EXCUSE_IN_MIRROR,   [RUN_MOVES] = EXCUSE_IN_MOVES};
+    if (options->without != NULL || options->shards != 0 || options->voters != 0 || options->lax)
+        return EXCUSE_SAMPLES;
+    if (options->with == NULL) return by_world[options->world];
+    if (options->world != RUN_CLUSTER) return EXCUSE_SAMPLES;
+    if (strcmp(options->with, "bit-rot") == 0) return EXCUSE_IN_BIT_ROT;
+    return strcmp(options->with, "rot-headers") == 0 ? EXCUSE_IN_HEADERS : EXCUSE_SAMPLES;
+}
+
+/* Returns whether the run has passed. */
+static bool print_totals(const struct seeds *seeds, int64_t took_us)
 {
     const struct totals *totals = &seeds->totals;
     uint32_t count = totals->passed + totals->failed;
@@ -260,8 +279,13 @@ static void print_totals(const struct seeds *seeds, int64_t took_us)
         print_drill(totals);
     else
         print_cluster(totals, 0);
-    printf("; violations %u\n%u passed, %u failed\n", totals->failed, totals->passed,
-           totals->failed);
+    printf("; violations %u\n", totals->failed);
+    excuse_print_totals(&totals->excuses, stdout);
+    uint32_t failed = totals->failed;
+    if (seeds->checks_exceptions)
+        failed += excuse_check_rates(&totals->excuses, sample_of(&seeds->options), stdout);
+    printf("%u passed, %u failed\n", totals->passed, failed);
+    return failed == 0;
 }
 
 /* ---- all of them ----------------------------------------------------------------------------- */
@@ -329,6 +353,8 @@ static bool seeds_flag(struct seeds *seeds, const char *flag)
         seeds->options.trace = true;
     else if (strcmp(flag, "--stop") == 0)
         seeds->stop = true;
+    else if (strcmp(flag, "--check-exceptions") == 0)
+        seeds->checks_exceptions = true;
     else if (strcmp(flag, "--lax") == 0)
         seeds->options.lax = true;
     else if (strncmp(flag, "--voters=", 9) == 0 && strlen(flag) == 10 && strchr("135", flag[9]))
@@ -361,7 +387,7 @@ static void print_usage(const struct run_options *options)
         "usage: seeds FIRST COUNT [--world=controller|cluster|backup|mirror|moves] [--trace] "
         "[--twice] [--lax] "
         "[--shards=1..8] [--voters=1|3|5] [--with=FEATURE,...] [--without=FEATURE,...] [--jobs=N] "
-        "[--stop]\nfeatures:",
+        "[--stop] [--check-exceptions]\n       seeds --exceptions\nfeatures:",
         stderr);
     if (is_drill(options)) drill_features_print(options->world, stderr);
     for (uint32_t i = 0; i < FEATURES && !is_drill(options); i++)
@@ -374,6 +400,10 @@ int main(int argc, char **argv)
     static struct seeds seeds;
     uint64_t numbers[2] = {1, 100};
     uint32_t count = 0;
+    if (argc == 2 && strcmp(argv[1], "--exceptions") == 0) {
+        excuse_print_table(stdout);
+        return 0;
+    }
     long cores = sysconf(_SC_NPROCESSORS_ONLN);
     seeds.jobs = cores < 1 ? 1 : (uint32_t)cores;
     seeds.options.world = RUN_SINGLE;
@@ -392,6 +422,12 @@ int main(int argc, char **argv)
                 seeds.options.with);
         return 2;
     }
+    if (seeds.checks_exceptions && sample_of(&seeds.options) == EXCUSE_SAMPLES) {
+        fputs(
+            "seeds: --check-exceptions knows no usual rates for these options; see --exceptions\n",
+            stderr);
+        return 2;
+    }
     seeds.first = numbers[0];
     seeds.count = numbers[1];
     if (seeds.options.trace) {
@@ -405,6 +441,5 @@ int main(int argc, char **argv)
     (void)mallopt(M_TOP_PAD, 16 << 20);
     int64_t start_us = clock_us();
     seeds_run(&seeds);
-    print_totals(&seeds, clock_us() - start_us);
-    return seeds.totals.failed == 0 ? 0 : 1;
+    return print_totals(&seeds, clock_us() - start_us) ? 0 : 1;
 }

@@ -293,7 +293,10 @@ void contents_excuse_deleted_keys(struct contents *contents, int64_t start, int6
             !contents->records[contents_find(contents, key->latest)].tombstone)
             continue;
         int64_t served = last_witnessed(contents, k);
-        if (key->latest < end || (start <= served && served < end)) key->pass = contents->pass;
+        if (key->latest >= end && (served < start || served >= end)) continue;
+        key->pass = contents->pass;
+        if (served >= 0 && !contents->records[contents_find(contents, served)].tombstone)
+            history_excuse(contents->history, EXCUSE_DELETED_KEY_RETURNS);
     }
 }
 

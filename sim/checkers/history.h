@@ -15,6 +15,7 @@
 
 #include "base/base.h"
 #include "base/view.h"
+#include "sim/checkers/excuse.h"
 
 #define HISTORY_TOPICS_MAX     6u
 #define HISTORY_PARTITIONS_MAX 4u /* Of one topic. */
@@ -66,12 +67,21 @@ struct history {
     uint32_t troubles;   /* How often such trouble began or ended. */
     bool print;          /* Checkers print what they learn. */
     char violation[256]; /* The first one; empty: none. */
+
+    uint64_t excuses[EXCUSES]; /* How often each was used. */
 };
 
 void history_free(struct history *history);
 
 /* A rule was broken. Only the first one is kept. */
 void history_violation(struct history *history, const char *format, ...) PRINTF(2, 3);
+
+/* Count a use of the exception. Returns true, so that it can end a condition. */
+static inline bool history_excuse(struct history *history, enum excuse name)
+{
+    history->excuses[name]++;
+    return true;
+}
 
 static inline bool history_violated(const struct history *history)
 {

@@ -51,6 +51,8 @@ void membership_renew(struct membership *group, uint32_t at, int64_t sent_us, in
     if (seat->fenced_us > 0 && sent_us > seat->fenced_us && final)
         history_violation(group->history, "I15: %s: %s lives, another %s has taken its place",
                           group->name, seat->member_id, seat->instance);
+    else if (seat->fenced_us > 0 && sent_us > seat->fenced_us)
+        history_excuse(group->history, EXCUSE_CLASSIC_MEMBER_RETURNS);
     seat->good_us = MAX(seat->good_us, sent_us);
     check_owners(group, at, now_us);
 }

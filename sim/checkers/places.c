@@ -69,10 +69,15 @@ static void judge_time(struct history *history, const struct places_one *one)
         judge_found(history, one);
     if (one->offset >= 0 && (one->offset < one->start_low || one->timestamp_ms < one->timestamp))
         wrong(history, one, "P1: a record that is deleted, or too old");
-    if (one->offset < 0 && deleted_as_young(history, one, one->timestamp)) return;
-    for (int64_t at = one->start_high; at < end; at++)
-        if (known_at(history, one->log, at, &known) && known.timestamp_ms >= one->timestamp)
+    for (int64_t at = one->start_high; at < end; at++) {
+        if (!known_at(history, one->log, at, &known) || known.timestamp_ms < one->timestamp)
+            continue;
+        if (one->offset < 0 && deleted_as_young(history, one, one->timestamp))
+            history_excuse(history, EXCUSE_LOOKUP_AFTER_DELETION);
+        else
             wrong(history, one, "P1: an earlier record is young enough");
+        return;
+    }
 }
 
 static void judge_largest(struct history *history, const struct places_one *one)
@@ -91,7 +96,10 @@ static void judge_largest(struct history *history, const struct places_one *one)
         return;
     }
     judge_none(history, one);
-    if (one->quiet && largest_ms >= 0 && !deleted_as_young(history, one, largest_ms))
+    if (!one->quiet || largest_ms < 0) return;
+    if (deleted_as_young(history, one, largest_ms))
+        history_excuse(history, EXCUSE_LOOKUP_AFTER_DELETION);
+    else
         wrong(history, one, "P2: there are records");
 }
 

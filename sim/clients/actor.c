@@ -72,11 +72,32 @@ static void forget_node(struct actor *actor, int32_t node_id)
 
 static bool is_expected(struct actor *actor, int16_t error)
 {
-    const struct world *world = actor->world;
-    if (actor->strict && world_is_single(world) && !actor_troubled(actor))
-        return history_error_is_transient(error) || error == KAFKA_FENCED_LEADER_EPOCH;
-    return kafka_errors[error + 1].retriable ||
-           (error == KAFKA_UNKNOWN_SERVER_ERROR && world->history.troubles > 0);
+    struct world *world = actor->world;
+    bool strict = actor->strict && world_is_single(world);
+    bool retriable = kafka_errors[error + 1].retriable;
+    bool transient = history_error_is_transient(error) || error == KAFKA_FENCED_LEADER_EPOCH;
+    if (strict && !actor_troubled(actor)) return transient;
+    if (retriable) return !strict || transient || excuse(world, EXCUSE_FAILING_NODE_RESPONSE);
+    return error == KAFKA_UNKNOWN_SERVER_ERROR && world->history.troubles > 0 &&
+           excuse(world, EXCUSE_FAILING_NODE_RESPONSE);
+}
+
+void actor_discard(struct actor *actor)
+{
+    world_trace(actor->world, "%s: discards the response of node%d", actor->name, actor->node_id);
+    if (actor->in_flight > 0) actor_disconnect(actor);
+    forget_node(actor, actor->node_id);
+    back_off(actor);
+}
+
+void actor_retry(struct actor *actor, int16_t error)
+{
+    world_trace(actor->world, "%s: %s from node%d", actor->name, kafka_error_name(error),
+                actor->node_id);
+    actor->last_error = error;
+    if (actor->in_flight > 0) actor_disconnect(actor);
+    if (error != KAFKA_CONCURRENT_TRANSACTIONS) forget_node(actor, actor->node_id);
+    back_off(actor);
 }
 
 bool actor_succeeded(struct actor *actor, int16_t error)
@@ -86,15 +107,11 @@ bool actor_succeeded(struct actor *actor, int16_t error)
         actor->backoff_ms = 0;
         return true;
     }
-    world_trace(world, "%s: %s from node%d", actor->name, kafka_error_name(error), actor->node_id);
     assert(kafka_errors[error + 1].code == error);
     if (!is_expected(actor, error))
         history_violation(&world->history, "I24: %s: %s from node%d for a valid request",
                           actor->name, kafka_error_name(error), actor->node_id);
-    actor->last_error = error;
-    if (actor->in_flight > 0) actor_disconnect(actor);
-    if (error != KAFKA_CONCURRENT_TRANSACTIONS) forget_node(actor, actor->node_id);
-    back_off(actor);
+    actor_retry(actor, error);
     return false;
 }
 

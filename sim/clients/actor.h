@@ -81,6 +81,13 @@ void actor_send(struct actor *actor,
  * flight, backs off and looks its nodes up again. Any other error is a violation. */
 bool actor_succeeded(struct actor *actor, int16_t error);
 
+/* Retry as above after an error that is not retriable. The caller has found that it is the right
+ * response, or has counted an exception. A client never replaces one error code by another. */
+void actor_retry(struct actor *actor, int16_t error);
+
+/* The same, without looking at the response. */
+void actor_discard(struct actor *actor);
+
 /* Delay the next step by a random time below `max_ms`. */
 void actor_pause(struct actor *actor, uint32_t max_ms);
 

@@ -90,8 +90,9 @@ static void on_metadata(struct catalog *self, const struct metadata_response *in
         self->expected[t] = false;
     }
     /* A shard without memory cannot apply metadata. */
-    for (uint32_t t = 0; !actor_troubled(&self->actor) && t < HISTORY_TOPICS_MAX; t++)
-        if (self->expected[t] && world_is_data_topic(world, t))
+    for (uint32_t t = 0; t < HISTORY_TOPICS_MAX; t++)
+        if (self->expected[t] && world_is_data_topic(world, t) &&
+            !(actor_troubled(&self->actor) && excuse(world, EXCUSE_FAILING_NODE_RESPONSE)))
             history_violation(&world->history, "I17: topic %s was created and is not listed",
                               world->history.topics[t].name);
     self->auditing = false;

@@ -272,13 +272,14 @@ static void on_sync(struct member *member,
  * One member then forces a rebalance; rarely, because that extends the sessions of dead members. */
 static void rejoin_if_stuck(struct member *member)
 {
-    const struct world *world = member->actor.world;
+    struct world *world = member->actor.world;
     int64_t now_ms = actor_now_ms(&member->actor);
     const struct membership_seat *first = member->membership->seats;
     while (!first->in)
         first++;
     if (!world->storm && first == member->seat && !membership_settled(member->membership)) {
         if (now_ms <= member->rejoin_ms) return;
+        excuse(world, EXCUSE_STATIC_LEADER_ASSIGNMENT);
         member->rejoins++;
         member->state = MEMBER_JOINING;
     }
@@ -289,13 +290,18 @@ static void on_zombie_heartbeat(struct member *member,
                                 const struct member_call *call,
                                 int16_t error)
 {
-    if ((error == KAFKA_NONE || error == KAFKA_REBALANCE_IN_PROGRESS) &&
-        membership_is_loaded(member->membership, call->sent_us) &&
-        call->epoch == member->zombie.epoch &&
-        membership_is_final(member->membership, true, call->epoch, member->zombie.restarts))
-        history_violation(
-            &member->actor.world->history, "I15: %s: %s was removed, and its Heartbeat returns %s",
-            member->membership->name, member->zombie.member_id, kafka_error_name(error));
+    struct world *world = member->actor.world;
+    if ((error != KAFKA_NONE && error != KAFKA_REBALANCE_IN_PROGRESS) ||
+        call->epoch != member->zombie.epoch)
+        return;
+    if (!membership_is_loaded(member->membership, call->sent_us))
+        excuse(world, EXCUSE_LOADING_COORDINATOR);
+    else if (!membership_is_final(member->membership, true, call->epoch, member->zombie.restarts))
+        excuse(world, EXCUSE_CLASSIC_MEMBER_RETURNS);
+    else
+        history_violation(&world->history, "I15: %s: %s was removed, and its Heartbeat returns %s",
+                          member->membership->name, member->zombie.member_id,
+                          kafka_error_name(error));
 }
 
 static void on_heartbeat(struct member *member,

@@ -71,6 +71,7 @@ static void on_response(struct actor *actor, int16_t api, const void *response)
     if (api == API_OFFSET_COMMIT) {
         on_commit(committer, response);
     } else if (actor_succeeded(actor, calls_fetched_offset(response, &offset))) {
+        if (committer->fetch_us == 0) excuse(actor->world, EXCUSE_DEPOSED_GROUP_COORDINATOR);
         commits_read(&committer->commits, 0, offset, committer->fetch_us);
         actor->world->counts[COUNT_OFFSET_CHECKS] += committer->fetch_us > 0;
         actor->finished = committer->auditing && committer->fetch_us > 0;

@@ -239,7 +239,7 @@ static void on_response(struct member *member, const struct member_call *call, c
         member_end(member, call);
     else if (call->epoch == EPOCH_JOIN && member->actor.world->storm &&
              chance_percent(&member->actor.chance, 10))
-        member_failed(member, KAFKA_REQUEST_TIMED_OUT); /* As if the response was lost. */
+        member_discard(member); /* As if the response was lost. */
     else
         on_success(member, call, in);
 }

@@ -81,7 +81,10 @@ static void check(struct describer *self, struct description *described)
     /* The last member of a classic group may leave without a record, while the disk is full. It is
      * back for one session after a restart, as in Kafka. */
     bool unchanged = self->audited[0] != '\0' && self->audited_changes == group->changes;
-    if (unchanged && membership_anybody(group) && strcmp(self->audited, actual) != 0)
+    bool differs = unchanged && strcmp(self->audited, actual) != 0;
+    if (differs && !membership_anybody(group))
+        excuse(world, EXCUSE_CLASSIC_MEMBER_RETURNS);
+    else if (differs)
         history_violation(&world->history, "I18: %s had %s, and now has %s", group->name,
                           self->audited, actual);
     world->counts[COUNT_GROUPS_UNCHANGED] += unchanged;
@@ -198,8 +201,8 @@ static void on_response(struct actor *actor, int16_t api, const void *response)
     (void)group_check_coordinator(&self->group, actor->node_id);
     self->classic = false;
     actor_pause(actor, actor->world->storm ? 2 * group_unit_ms(actor->world) : 200);
-    if (self->deposed)
-        (void)actor_succeeded(actor, KAFKA_NOT_COORDINATOR);
+    if (self->deposed && excuse(actor->world, EXCUSE_DEPOSED_GROUP_COORDINATOR))
+        actor_discard(actor);
     else if (api == API_DESCRIBE_GROUPS)
         on_classic(self, response);
     else

@@ -147,7 +147,12 @@ static void on_result(struct lister *self, int32_t i, int32_t partition, struct 
     struct places_one *query = &self->queries[i];
     if (partition != (int32_t)(query->log % HISTORY_PARTITIONS_MAX))
         history_violation(&world->history, "a lookup returns another partition");
-    query->error = self->leads[i] ? result.error : KAFKA_NOT_LEADER_OR_FOLLOWER;
+    if (!self->leads[i]) {
+        excuse(world, EXCUSE_DEPOSED_LEADER_OFFSETS);
+        actor_discard(&self->actor);
+        return;
+    }
+    query->error = result.error;
     query->offset = result.offset;
     query->timestamp_ms = result.timestamp_ms;
     query->epoch = result.epoch;

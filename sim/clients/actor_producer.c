@@ -98,17 +98,32 @@ static void step(struct actor *actor)
 
 /* Kafka's producer snapshots hold only the last batch. A leader that has loaded one rejects the
  * retry of an earlier batch, which must then turn out to be in the log. */
-static int16_t resolve_forgotten_batch(struct producer *producer)
+static bool may_be_forgotten(const struct producer *producer)
 {
-    struct world *world = producer->actor.world;
+    const struct world *world = producer->actor.world;
     const struct calls_batch *batch = &producer->window[0];
     bool followed = false;
     for (uint32_t i = 1; i < producer->window_count; i++)
         followed |= producer->window[i].log == batch->log;
-    if (!followed || (world_is_single(world) && batch->restarts == world->history.restarts))
-        return KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER;
-    bool stored = inspect_ledger(world, batch->log)->next[producer->number] > batch->first.number;
-    return stored ? KAFKA_NONE : KAFKA_REQUEST_TIMED_OUT;
+    return followed && !(world_is_single(world) && batch->restarts == world->history.restarts);
+}
+
+/* Whether the oldest batch needs no retry after this error. */
+static bool is_written(struct producer *producer, int16_t error)
+{
+    struct actor *actor = &producer->actor;
+    const struct calls_batch *batch = &producer->window[0];
+    if (error != KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER || producer->id < 0 ||
+        !may_be_forgotten(producer))
+        return actor_succeeded(actor, error);
+    excuse(actor->world, EXCUSE_FORGOTTEN_BATCH);
+    bool stored =
+        inspect_ledger(actor->world, batch->log)->next[producer->number] > batch->first.number;
+    if (stored)
+        actor->backoff_ms = 0;
+    else
+        actor_retry(actor, error);
+    return stored;
 }
 
 static void on_disconnect(struct actor *actor)
@@ -129,11 +144,9 @@ static void on_response(struct actor *actor, int16_t api, const void *response)
         return;
     }
     int16_t error = calls_produced(actor, &producer->window[0], response);
-    if (error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER && producer->id >= 0)
-        error = resolve_forgotten_batch(producer);
     /* The scratch topic may have been deleted. */
     actor->strict = producer->window[0].log != WORLD_SCRATCH_LOG;
-    if (!actor_succeeded(actor, error)) {
+    if (!is_written(producer, error)) {
         on_disconnect(actor);
         return;
     }

@@ -199,10 +199,10 @@ static void check_not_below(struct consumer *consumer, uint32_t log, int64_t off
                           (long long)floor, (long long)offset);
 }
 
-/* Returns the partition's error. */
-static int16_t on_partition(struct consumer *consumer,
-                            uint32_t log,
-                            const struct fetch_response_partition_data *data)
+/* False: the partition has an error. */
+static bool on_partition(struct consumer *consumer,
+                         uint32_t log,
+                         const struct fetch_response_partition_data *data)
 {
     struct world *world = consumer->actor.world;
     int64_t deletable = world->history.logs[log].deletable;
@@ -211,16 +211,20 @@ static int16_t on_partition(struct consumer *consumer,
     /* The position may come from a deletion that a follower or a deposed leader has not reached. */
     if (data->error_code == KAFKA_OFFSET_OUT_OF_RANGE &&
         (!consumer->leads[log] || *position < deletable + !single)) {
+        if (*position > deletable) excuse(world, EXCUSE_DEPOSED_LEADER_OFFSETS);
         *position = MAX(*position, deletable);
-        return KAFKA_NOT_LEADER_OR_FOLLOWER;
+        actor_retry(&consumer->actor, data->error_code);
+        return false;
     }
-    if (data->error_code != KAFKA_NONE) return data->error_code;
-    /* A new leader's high watermark may be behind its predecessor's. */
-    if (single) check_not_below(consumer, log, data->high_watermark, consumer->committed[log]);
+    if (data->error_code != KAFKA_NONE) return actor_succeeded(&consumer->actor, data->error_code);
+    if (single)
+        check_not_below(consumer, log, data->high_watermark, consumer->committed[log]);
+    else if (consumer->leads[log] && data->high_watermark < consumer->committed[log])
+        excuse(world, EXCUSE_NEW_LEADER_WATERMARK);
     if (data->log_start_offset >= 0)
         history_log_start(&world->history, log, data->log_start_offset, consumer->restarts);
     consume(consumer, log, data);
-    return KAFKA_NONE;
+    return true;
 }
 
 /* The next request to this node begins a session, and closes the old one. */
@@ -241,8 +245,7 @@ static void on_fetch(struct consumer *consumer, const struct fetch_response *in)
             const struct fetch_response_partition_data *data = &topic->partitions.items[p];
             int32_t log = history_find_log(&actor->world->history, topic->topic, topic->topic_id,
                                            data->partition_index);
-            int16_t own = log < 0 ? KAFKA_NONE : on_partition(consumer, (uint32_t)log, data);
-            if (own != KAFKA_NONE) (void)actor_succeeded(actor, error = own);
+            if (log >= 0 && !on_partition(consumer, (uint32_t)log, data)) error = data->error_code;
         }
     }
     if (in->error_code != KAFKA_FETCH_SESSION_ID_NOT_FOUND &&
@@ -264,6 +267,8 @@ static void on_list_offsets(struct consumer *consumer, const struct list_offsets
     check_not_below(consumer, log, result->offset, consumer->latest[log]);
     if (consumer->leads[log])
         check_not_below(consumer, log, result->offset, consumer->committed[log]);
+    else if (result->offset < consumer->committed[log])
+        excuse(consumer->actor.world, EXCUSE_DEPOSED_LEADER_OFFSETS);
     consumer->latest[log] = result->offset;
 }
 

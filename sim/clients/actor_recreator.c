@@ -166,7 +166,8 @@ static void on_create(struct recreator *self, const struct create_topics_respons
     self->late_create |= error != KAFKA_NONE || self->actor.unanswered > 0;
     if (error == KAFKA_NONE)
         begin_topic(self, in->topics.items[0].topic_id);
-    else if (calls_created(&self->actor, in) && !self->maybe_stale)
+    else if (calls_created(&self->actor, in) &&
+             !(self->maybe_stale && excuse(self->actor.world, EXCUSE_DEPOSED_CONTROLLER)))
         self->state = LOOK_UP;
 }
 
@@ -260,7 +261,7 @@ static void on_records(struct recreator *self, const struct fetch_response_parti
     else if (world_is_single(world)) /* A new leader's high watermark may be behind. */
         history_violation(&world->history, "I1: recreated topic %u ends at offset %lld",
                           self->topics, (long long)self->position);
-    else
+    else if (excuse(world, EXCUSE_NEW_LEADER_WATERMARK))
         self->actor.routes[LOG].leader = 0;
 }
 
@@ -270,8 +271,10 @@ static void on_fetch(struct recreator *self, const struct fetch_response *in)
     assert(in->responses.count == 1 && in->responses.items[0].partitions.count == 1);
     const struct fetch_response_partition_data *data = in->responses.items[0].partitions.items;
     int16_t error = data->error_code;
-    if (error == KAFKA_OFFSET_OUT_OF_RANGE && !self->leads) error = KAFKA_OFFSET_NOT_AVAILABLE;
-    if (self->state != USE)
+    if (error == KAFKA_OFFSET_OUT_OF_RANGE && !self->leads &&
+        excuse(self->actor.world, EXCUSE_DEPOSED_LEADER_OFFSETS))
+        actor_retry(&self->actor, error);
+    else if (self->state != USE)
         on_deleted(self, error);
     else if (actor_succeeded(&self->actor, error))
         on_records(self, data);

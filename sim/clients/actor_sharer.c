@@ -142,7 +142,9 @@ static void deliver(struct sharer *s, int64_t offset, struct view records)
     while (!found && batch_next(&scan, &header, &batch))
         found = header.base_offset <= offset && offset <= batch_last_offset(&header);
     int64_t confirmed_us = s->all->confirmed_us[offset];
-    if (!found || (s->current && confirmed_us != 0 && confirmed_us < s->sent_us)) {
+    bool repeated = confirmed_us != 0 && confirmed_us < s->sent_us;
+    if (repeated && !s->current) excuse(world, EXCUSE_DEPOSED_SHARE_LEADER);
+    if (!found || (repeated && s->current)) {
         history_violation(&world->history, "%s acquired offset %lld %s", s->member,
                           (long long)offset,
                           found ? "after its acknowledgement was confirmed" : "without its record");
@@ -184,10 +186,10 @@ static void on_partition(struct sharer *s, const struct share_fetch_response_par
     }
     s->held_count = 0;
     /* As in Kafka, a deposed share coordinator refuses what its successor has initialized. */
-    int16_t error = data->error_code;
-    if (error == KAFKA_UNKNOWN_SERVER_ERROR && s->predates_assignment)
-        error = KAFKA_COORDINATOR_NOT_AVAILABLE;
-    s->in_doubt = !actor_succeeded(&s->actor, error);
+    bool refused = data->error_code == KAFKA_UNKNOWN_SERVER_ERROR && s->predates_assignment &&
+                   excuse(world, EXCUSE_DEPOSED_SHARE_COORDINATOR);
+    if (refused) actor_retry(&s->actor, data->error_code);
+    s->in_doubt = refused || !actor_succeeded(&s->actor, data->error_code);
     for (int32_t i = 0; i < data->acquired_records.count; i++) {
         const struct share_fetch_response_acquired_records *range =
             &data->acquired_records.items[i];

@@ -116,6 +116,7 @@ static void begin(struct transactor *self)
     actor->finished = self->recovered && chance_percent(&actor->chance, 80);
     if (actor->finished) return;
     if (self->explicit_adds && (self->uncertain || actor->unanswered > 0)) {
+        excuse(actor->world, EXCUSE_OLDER_PROTOCOL_EPOCH_BUMP);
         self->bumping = true;
         self->state = INIT;
         return;
@@ -222,6 +223,7 @@ static void send_offset_fetch(struct transactor *self)
     if (node_id == 0) return;
     bool current =
         self->auditing || inspect_has_applied(world, node_id, world->metadata.ledger.end);
+    if (!current) excuse(world, EXCUSE_DEPOSED_GROUP_COORDINATOR);
     self->offset_at_least = current ? outcomes_offset(&world->outcomes, self->owner) : -1;
     calls_fetch_offset(&self->actor, node_id, self->id);
 }
@@ -268,6 +270,9 @@ static bool succeeded(struct transactor *self, int16_t error)
     bool unadded = self->stale_add && (self->state == PRODUCE || self->state == COMMIT_OFFSET);
     bool stale = error == KAFKA_TRANSACTION_ABORTABLE &&
                  (unadded || inspect_uses_deposed_coordinator(actor->world, actor->node_id));
+    if (stale)
+        excuse(actor->world,
+               unadded ? EXCUSE_DEPOSED_TXN_ADDITION : EXCUSE_DEPOSED_TXN_VERIFICATION);
     if (!stale && error != KAFKA_PRODUCER_FENCED && error != KAFKA_INVALID_PRODUCER_EPOCH &&
         error != KAFKA_INVALID_TXN_STATE && error != KAFKA_INVALID_PRODUCER_ID_MAPPING)
         return actor_succeeded(actor, error);
@@ -308,7 +313,8 @@ static void on_added(struct transactor *self, int16_t error, bool *added)
     /* The coordinator may have sent a marker twice, and the first may still end this transaction.
      */
     self->bumping = io_now_ms(self->actor.world->client_io) - self->ended_ms >= MARKER_RETRY_MS;
-    if (self->bumping) self->state = INIT;
+    if (self->bumping && excuse(self->actor.world, EXCUSE_OLDER_PROTOCOL_EPOCH_BUMP))
+        self->state = INIT;
     self->ended_ms = 0;
 }
 

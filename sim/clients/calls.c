@@ -96,8 +96,8 @@ int16_t calls_produced(struct actor *actor, const struct calls_batch *batch, con
     if (result->index != (int32_t)(batch->log % HISTORY_PARTITIONS_MAX))
         history_violation(&world->history, "Produce returns another partition");
     if (result->error_code == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER &&
-        is_routed_to_deposed_leader(actor, batch))
-        return KAFKA_NOT_LEADER_OR_FOLLOWER;
+        is_routed_to_deposed_leader(actor, batch) && excuse(world, EXCUSE_DEPOSED_LEADER_SEQUENCE))
+        return KAFKA_NOT_LEADER_OR_FOLLOWER; /* The only error that a client rewrites. */
     /* What a single node has acknowledged with acks=1 survives a kill, but no failure of its disk.
      */
     bool binding = !batch->leader_only || (world_is_single(world) && !actor_troubled(actor) &&
@@ -182,8 +182,10 @@ bool calls_created(struct actor *actor, const struct create_topics_response *res
     assert(response->topics.count == 1);
     int16_t error = response->topics.items[0].error_code;
     /* Not all brokers have registered yet. */
-    if (error == KAFKA_INVALID_REPLICATION_FACTOR && !world_is_single(actor->world))
-        error = KAFKA_NOT_ENOUGH_REPLICAS;
+    if (error == KAFKA_INVALID_REPLICATION_FACTOR && !world_is_single(actor->world)) {
+        actor_retry(actor, error);
+        return false;
+    }
     return error == KAFKA_TOPIC_ALREADY_EXISTS || actor_succeeded(actor, error);
 }
 
@@ -200,7 +202,7 @@ bool calls_leads(struct world *world, uint32_t log, int32_t node_id)
                                       ledger_is_leader(inspect_ledger(world, log), node_id));
 }
 
-struct view calls_checked_records(const struct world *world, struct view records)
+struct view calls_checked_records(struct world *world, struct view records)
 {
     if (!world->features[FEATURE_BIT_ROT]) return records;
     struct batch_scan scan = batch_scan_of(records);
@@ -209,5 +211,6 @@ struct view calls_checked_records(const struct world *world, struct view records
     uint32_t valid_bytes = 0;
     while (batch_next(&scan, &header, &batch) && batch_crc_valid(&header, batch))
         valid_bytes += batch.size;
+    if (valid_bytes < records.size) excuse(world, EXCUSE_CLIENT_CHECKS_CRC);
     return view_of(records.data, valid_bytes);
 }

@@ -110,6 +110,13 @@ void member_failed(struct member *member, int16_t error)
     actor_disconnect(&member->actor);
 }
 
+void member_discard(struct member *member)
+{
+    member->unanswered += !world_is_single(member->actor.world);
+    actor_discard(&member->actor);
+    actor_disconnect(&member->actor);
+}
+
 /* ---- offsets --------------------------------------------------------------------------------- */
 
 static void send_commit(struct member *member)
@@ -348,7 +355,8 @@ static void on_response(struct actor *actor, int16_t api, const void *response)
     (void)group_check_coordinator(member->group, actor->node_id);
     int16_t error = api == API_OFFSET_COMMIT ? record_commit(member, &call, response) : 0;
     if (call.deposed) {
-        member_failed(member, KAFKA_NOT_COORDINATOR);
+        excuse(actor->world, EXCUSE_DEPOSED_GROUP_COORDINATOR);
+        member_discard(member);
         return;
     }
     memmove(member->calls, member->calls + 1, --member->call_count * sizeof(call));

@@ -91,6 +91,9 @@ void member_end(struct member *member, const struct member_call *call);
 /* An error that is not about the member: it must be retriable, and ends the connection. */
 void member_failed(struct member *member, int16_t error);
 
+/* The same, without looking at the response. */
+void member_discard(struct member *member);
+
 static inline struct view member_instance(const struct member *member)
 {
     return member->seat->instance[0] == '\0' ? VIEW_NULL : view_of_string(member->seat->instance);

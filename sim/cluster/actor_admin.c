@@ -256,8 +256,9 @@ static void on_delete_records(struct admin *admin, const struct delete_records_r
     struct world *world = admin->actor.world;
     const struct delete_records_response_delete_records_partition_result *result =
         in->topics.items[0].partitions.items;
-    /* A new leader's high watermark may be behind. */
-    if (result->error_code == KAFKA_OFFSET_OUT_OF_RANGE && !world_is_single(world)) return;
+    if (result->error_code == KAFKA_OFFSET_OUT_OF_RANGE && !world_is_single(world) &&
+        excuse(world, EXCUSE_NEW_LEADER_WATERMARK))
+        return;
     if (!actor_succeeded(&admin->actor, result->error_code)) return;
     history_log_start(&world->history, admin->log, result->low_watermark, admin->restarts);
     world->counts[COUNT_RECORD_DELETIONS]++;

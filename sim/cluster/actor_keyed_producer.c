@@ -231,20 +231,26 @@ static bool was_ended_by_late_request(const struct producer *self)
     return self->unanswered_ends > 0 && markers > (last->ended ? 1U : 0U);
 }
 
-/* A timeout ends the producer's epoch. A leader that has deleted the producer's batches accepts any
- * sequence, also that of a delayed retry, and then rejects the next one. A leader with old metadata
- * may verify the batch with a former coordinator, which does not know that the partition was added.
- * A former coordinator also confirms a partition of a transaction that its successor has ended.
- * In this version of the protocol, a delayed EndTxn ends a later transaction of the same epoch. */
+static bool excuses_abortable_error(struct producer *self)
+{
+    struct world *world = self->actor.world;
+    return (self->stale_leader && excuse(world, EXCUSE_DEPOSED_TXN_VERIFICATION)) ||
+           (self->stale_add && excuse(world, EXCUSE_DEPOSED_TXN_ADDITION)) ||
+           (was_ended_by_late_request(self) && excuse(world, EXCUSE_LATE_END_TXN));
+}
+
+/* A timeout ends the producer's epoch. */
 static bool succeeded(struct producer *self, int16_t error)
 {
+    bool transactional = self->type == KEYED_TRANSACTIONAL;
     bool fenced = error == KAFKA_PRODUCER_FENCED || error == KAFKA_INVALID_PRODUCER_EPOCH ||
                   error == KAFKA_INVALID_TXN_STATE || error == KAFKA_INVALID_PRODUCER_ID_MAPPING;
-    bool unverified = error == KAFKA_TRANSACTION_ABORTABLE && self->state == PRODUCE &&
-                      (self->stale_leader || self->stale_add || was_ended_by_late_request(self));
+    bool unverified = error == KAFKA_TRANSACTION_ABORTABLE && transactional &&
+                      self->state == PRODUCE && excuses_abortable_error(self);
     bool forgotten = error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER &&
-                     keyed_partition(self->actor.world, self->batch.partition)->start > 0;
-    if (!((fenced || unverified) && self->type == KEYED_TRANSACTIONAL) && !forgotten)
+                     keyed_partition(self->actor.world, self->batch.partition)->start > 0 &&
+                     excuse(self->actor.world, EXCUSE_FORGOTTEN_PRODUCER);
+    if (!(fenced && transactional) && !unverified && !forgotten)
         return actor_succeeded(&self->actor, error);
     world_trace(self->actor.world, "%s: restarts after %s", self->actor.name,
                 kafka_error_name(error));

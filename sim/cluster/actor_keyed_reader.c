@@ -114,10 +114,14 @@ static void on_response(struct actor *actor, int16_t api, const void *response)
     if (!actor_succeeded(actor, in->error_code)) return;
     assert(in->responses.count == 1 && in->responses.items[0].partitions.count == 1);
     const struct fetch_response_partition_data *data = in->responses.items[0].partitions.items;
+    if (data->error_code != KAFKA_OFFSET_OUT_OF_RANGE) {
+        if (actor_succeeded(actor, data->error_code)) consume(self, data);
+        return;
+    }
     /* The start has moved on, or the replica has left the ISR and is behind. */
-    int16_t error = data->error_code;
-    if (error == KAFKA_OFFSET_OUT_OF_RANGE) error = KAFKA_OFFSET_NOT_AVAILABLE;
-    if (actor_succeeded(actor, error)) consume(self, data);
+    if (self->positions[self->partition] >= keyed_partition(actor->world, self->partition)->start)
+        excuse(actor->world, EXCUSE_DEPOSED_LEADER_OFFSETS);
+    actor_retry(actor, data->error_code);
 }
 
 static void audit(struct actor *actor)

@@ -109,6 +109,9 @@ static void step(struct actor *actor)
     const struct replica *replica = find_candidate(actor->world);
     actor->finished = replica == NULL;
     if (replica == NULL) return;
+    excuse(actor->world, is_last_leader_of_diverged(replica, replica_metadata(replica))
+                             ? EXCUSE_ELECT_LAST_LEADER
+                             : EXCUSE_ELECT_AFTER_FORMAT);
     int32_t broker = replica->node->options.node_id;
     int32_t partition = replica->partition;
     uint8_t tags[DESIGNATED_LEADER_TAGS_BYTES];

@@ -238,7 +238,9 @@ static void on_create(struct actor *actor, const struct create_topics_response *
 static void on_delete_records(struct actor *actor, const struct delete_records_response *in)
 {
     int16_t error = in->topics.items[0].partitions.items[0].error_code;
-    if (error != KAFKA_OFFSET_OUT_OF_RANGE) /* A new leader's high watermark may be behind. */
+    if (error == KAFKA_OFFSET_OUT_OF_RANGE)
+        excuse(actor->world, EXCUSE_NEW_LEADER_WATERMARK);
+    else
         actor->world->counts[COUNT_RECORD_DELETIONS] += actor_succeeded(actor, error);
 }
 
@@ -298,6 +300,7 @@ void actor_storage_remove_late_throttles(struct world *world)
         for (uint32_t k = world->first_broker; k < world->server_count; k++)
             if (has_throttle(&world->servers[k])) self->throttled |= 1U << world->servers[k].id;
         if (self->throttled == 0) continue;
+        excuse(world, EXCUSE_LATE_REQUEST);
         actor->finished = false;
         io_wake(world->client_io);
     }

@@ -60,6 +60,15 @@ static enum copies_duty duty_of(const struct world *world, const struct copies_b
     return deletable ? MAX(batch->duty, COPIES_DELETED) : batch->duty;
 }
 
+void copies_relax(struct world *world,
+                  struct copies_batch *batch,
+                  enum copies_duty duty,
+                  enum excuse name)
+{
+    if (duty_of(world, batch) < duty) excuse(world, name);
+    batch->duty = MAX(batch->duty, duty);
+}
+
 /* ---- reading files --------------------------------------------------------------------------- */
 
 static struct copies_batch *find_batch(struct copies *copies,
@@ -331,7 +340,8 @@ static void after_removal(void *context, const struct sim_removal *removal)
     world->counts[COUNT_REMOVALS_CHECKED]++;
     search_everywhere(world, COPIES_KEEP, false);
     for (struct copies_batch *batch; (batch = take_wanted(&world->copies)) != NULL;)
-        if (looks_uncommitted(world, removal, batch))
+        if (looks_uncommitted(world, removal, batch) &&
+            excuse(world, EXCUSE_UNNOTICED_LOSS_TRUNCATED))
             batch->duty = COPIES_LOST;
         else
             history_violation(&world->history, "last copy of offset %lld of log %u: %s %s %s",
@@ -393,7 +403,10 @@ static void excuse_missing(struct world *world, uint32_t first)
     for (enum copies_duty duty = COPIES_SERVE; duty <= COPIES_KEEP; duty++) {
         find_missing(world, first, duty, true);
         for (struct copies_batch *batch; (batch = take_wanted(&world->copies)) != NULL;) {
-            batch->duty = duty == COPIES_SERVE ? COPIES_KEEP : COPIES_LOST;
+            if (duty == COPIES_SERVE)
+                copies_relax(world, batch, COPIES_KEEP, EXCUSE_RECORDS_SET_ASIDE);
+            else
+                copies_relax(world, batch, COPIES_LOST, EXCUSE_LAST_COPY_DESTROYED);
             if (batch->duty != COPIES_LOST) continue;
             world->counts[COUNT_RECORDS_DESTROYED] += batch->count;
             world_trace(world, "the operator has destroyed offset %lld of log %u",
@@ -433,7 +446,7 @@ void copies_excuse_unnoticed(struct world *world,
     for (struct copies_batch *batch; (batch = take_wanted(copies)) != NULL;) {
         if (noticeable) continue;
         batch->taken_unnoticed = true;
-        batch->duty = MAX(batch->duty, COPIES_KEEP);
+        copies_relax(world, batch, COPIES_KEEP, EXCUSE_UNNOTICED_LOSS_LEADS);
     }
 }
 
@@ -445,7 +458,7 @@ void copies_allow_aside_taken(struct world *world, const struct server *server)
     /* A journal's entries cannot be replayed without their segment. */
     read_server(&(struct search){.world = world, .durable = true, .skips_journals = true}, server);
     for (struct copies_batch *batch; (batch = take_wanted(copies)) != NULL;)
-        batch->duty = MAX(batch->duty, COPIES_KEEP);
+        copies_relax(world, batch, COPIES_KEEP, EXCUSE_UNNOTICED_LOSS_LEADS);
 }
 
 void copies_changed_by_hand(struct world *world)
@@ -469,12 +482,13 @@ void copies_give_up(struct world *world, uint32_t log, const struct replica_copy
         bool is_local = end > kept->local_start &&
                         MAX(batch->offset, kept->local_start) < kept->end &&
                         (batch->offset < kept->hole_start || batch->offset >= kept->hole_end);
-        if (batch->log == log && end <= kept->start) batch->duty = MAX(batch->duty, COPIES_DELETED);
+        if (batch->log == log && end <= kept->start)
+            copies_relax(world, batch, COPIES_DELETED, EXCUSE_LOSS_ACCEPTED);
         want(copies, batch, batch->log == log && !is_local);
     }
     read_store(&(struct search){.world = world, .level = COPIES_SERVE});
     for (struct copies_batch *batch; (batch = take_wanted(copies)) != NULL;)
-        batch->duty = MAX(batch->duty, COPIES_DELETED);
+        copies_relax(world, batch, COPIES_DELETED, EXCUSE_LOSS_ACCEPTED);
 }
 
 void copies_give_up_remote(struct world *world, uint32_t log)
@@ -509,7 +523,7 @@ void copies_follow_metadata(struct world *world, const struct image *image)
         if (image_topic_by_id(image, batch->topic_id) != NULL)
             known = batch->topic_id;
         else
-            batch->duty = COPIES_KEEP;
+            copies_relax(world, batch, COPIES_KEEP, EXCUSE_RECORDS_SET_ASIDE);
     }
 }
 
@@ -519,7 +533,7 @@ void copies_excuse_stale_replica(struct world *world, uint32_t log)
         struct copies_batch *batch = &world->copies.batches[i];
         if (batch->log != log) continue;
         batch->taken_unnoticed = true;
-        batch->duty = MAX(batch->duty, COPIES_KEEP);
+        copies_relax(world, batch, COPIES_KEEP, EXCUSE_UNNOTICED_LOSS_LEADS);
     }
 }
 
@@ -527,13 +541,13 @@ void copies_allow_unserved(struct world *world)
 {
     find_missing(world, 0, COPIES_SERVE, true);
     for (struct copies_batch *batch; (batch = take_wanted(&world->copies)) != NULL;)
-        batch->duty = COPIES_KEEP;
+        copies_relax(world, batch, COPIES_KEEP, EXCUSE_RECORDS_SET_ASIDE);
 }
 
 void copies_allow_aside(struct world *world)
 {
     for (uint32_t i = 0; i < world->copies.count; i++)
-        world->copies.batches[i].duty = MAX(world->copies.batches[i].duty, COPIES_KEEP);
+        copies_relax(world, &world->copies.batches[i], COPIES_KEEP, EXCUSE_RECORDS_SET_ASIDE);
 }
 
 void copies_acknowledged(struct world *world, const struct copies_batch *batch)

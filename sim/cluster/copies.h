@@ -91,6 +91,12 @@ static inline uint8_t copies_key(uint32_t log, uint32_t number)
 
 void copies_acknowledged(struct world *world, const struct copies_batch *batch);
 
+/* Require no more than `duty` of the batch. If more was required, that counts as the exception. */
+void copies_relax(struct world *world,
+                  struct copies_batch *batch,
+                  enum copies_duty duty,
+                  enum excuse name);
+
 /* Check that every batch is served or kept, as its duty says. */
 void copies_audit(struct world *world);
 

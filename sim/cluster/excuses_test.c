@@ -97,6 +97,7 @@ static void a_stranded_partition_may_wait_for_a_blocked_shard(void **state)
     struct world *world = block_shard(true);
     assert_violation(world, "topic-0 commits nothing after a blocked shard runs again");
     assert_true(inspect_ledger(world, 1)->end > 0);
+    assert_int_equal(world->history.excuses[EXCUSE_BLOCKED_SHARD_STALL], 1);
     world_free(world);
 }
 
@@ -135,6 +136,7 @@ static void a_disk_error_explains_an_unreadable_range(void **state)
 {
     struct world *world = list_unreadable_range(0);
     assert_string_equal(world->history.violation, "");
+    assert_true(world->history.excuses[EXCUSE_DISK_ERROR_CORRUPT_RANGE] > 0);
     world_free(world);
 }
 
@@ -208,6 +210,7 @@ static void a_late_end_explains_an_abortable_error(void **state)
     io_wake(world->client_io);
     run_until(world, producer->last_error == KAFKA_TRANSACTION_ABORTABLE);
     assert_string_equal(world->history.violation, "");
+    assert_int_equal(world->history.excuses[EXCUSE_LATE_END_TXN], 1);
     world_free(world);
 }
 

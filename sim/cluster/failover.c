@@ -198,6 +198,8 @@ static void require_progress(struct phase *phase)
     const struct world_partition *awaited =
         run_until(phase, all_commit, PROGRESS_US) ? NULL : find_awaited(phase);
     if (awaited != NULL) {
+        excuse(world, phase->exposed[awaited - world->partitions] ? EXCUSE_BLOCKED_SHARD_EXPOSED
+                                                                  : EXCUSE_BLOCKED_SHARD_STALL);
         require_progress_of_others(phase);
         world_trace(world, "a partition has no other eligible leader, so the shard runs again");
         phase->name = "after a blocked shard runs again";
@@ -320,6 +322,8 @@ static void cut_leader_off(struct phase *phase)
                               server->name);
         if (!only_transactions_write(world)) require_progress(phase);
     }
+    if (world->network_stalls || only_transactions_write(world))
+        excuse(world, EXCUSE_LASTING_CUT_UNCHECKED);
     set_links(phase, cut, address.port, true);
 }
 
@@ -390,6 +394,7 @@ static void format_voter_again(struct phase *phase)
     world->features[FEATURE_REFETCHES] = false; /* New requests would prolong the wait. */
     bool ready = run_until(phase, may_lose_disks, PROGRESS_US);
     world->features[FEATURE_REFETCHES] = refetches;
+    if (!ready) excuse(world, EXCUSE_NEEDED_DISK_SPARED);
     if (!ready || server->id == world->metadata.leader) return;
     phase->name = "after it was formatted again";
     phase->epoch = broker_epoch(server);
@@ -506,6 +511,7 @@ void failover_phases(struct world *world, bool (*started)(struct world *world, b
     world->features[FEATURE_REASSIGNMENTS] = false;
     for (uint32_t i = 0; i < ARRAY_SIZE(phases); i++) {
         if (!world->features[phases[i].feature]) continue;
+        if (reassigns) excuse(world, EXCUSE_LASTING_FAULT_KEEPS_REPLICAS);
         world_await(world, "startup", started);
         world_pass(world, chance_below(&phase.chance, STOP_INTERVAL_US));
         if (run_until(&phase, is_settled, SETTLE_US)) phases[i].run(&phase);

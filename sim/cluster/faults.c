@@ -30,7 +30,7 @@ static void note(struct world *world, const struct server *server, enum count fa
 
 static enum sim_crash power_cut_kind(struct world *world)
 {
-    if (world->unsynced) return SIM_CRASH_KILL;
+    if (world->unsynced && excuse(world, EXCUSE_UNSYNCED_DATA_SPARED)) return SIM_CRASH_KILL;
     /* The audit after a power cut meets the worst outcome. */
     if (!world->storm || chance_percent(&world->faults, 40)) return SIM_CRASH_WORST;
     enum sim_crash kind =
@@ -124,8 +124,9 @@ static void fail_disk(struct world *world, struct sim_node *machine)
     fault.under = under[chance_below(chance, ARRAY_SIZE(under))];
     fault.nth = 1 + chance_below(chance, chance_percent(chance, 70) ? 6 : 20);
     fault.for_good = chance_percent(chance, 50);
-    /* That would damage the copies that `bit-rot` counts on. */
-    if (world->bit_rot != NULL && fault.calls == SIM_CALL_READ) fault.for_good = false;
+    if (world->bit_rot != NULL && fault.calls == SIM_CALL_READ && fault.for_good &&
+        excuse(world, EXCUSE_LASTING_READ_ERROR_SPARED))
+        fault.for_good = false;
     sim_node_fault(machine, &fault);
 }
 
@@ -300,6 +301,7 @@ static void repair(struct world *world, struct server *server)
     sim_node_space(server->base.machine, DISK_BYTES);
     server->repair_us = 0;
     world_trace(world, "%s is repaired", server->name);
+    if (server->needs_restart) excuse(world, EXCUSE_DISK_ERROR_RESTART);
     if (server->needs_restart && server->base.node != NULL && chance_percent(&world->faults, 30))
         servers_crash(world, server, SIM_CRASH_KILL);
     else if (server->needs_restart)
@@ -321,7 +323,11 @@ static void tend(struct world *world, struct server *server)
         server->rejoin_us = 0;
         world_trace(world, "%s reaches all nodes", server->name);
     }
-    if (is_due(world, server->loss_us)) server->loss_us = 0;
+    if (is_due(world, server->loss_us)) {
+        excuse(world, server->loss == FAULT_POWER_CUT ? EXCUSE_UNSYNCED_DATA_SPARED
+                                                      : EXCUSE_NEEDED_DISK_SPARED);
+        server->loss_us = 0;
+    }
     if (server->loss_us != 0 && inspect_dispensable(world, server) &&
         !bit_rot_needs_copies(world, server))
         complete_loss(world, server);

@@ -110,12 +110,16 @@ static void verify_segment(struct world *world,
     replica->segment_base = base;
     while (batch_next(&scan, &header, &batch) && header.base_offset < end) {
         if (batch_last_offset(&header) < replica->verified) continue;
-        if (header.base_offset > replica->verified && !ledger->compacted &&
-            !is_deleted_damage(world, partition, header.base_offset))
-            return;
-        header.leader_epoch = epoch_to_compare(world, server, partition, &header);
-        if ((world->bit_rot == NULL || !replica_files_is_placeholder(&header, batch)) &&
-            !replaces_deleted_damage(world, partition, &header, batch))
+        if (header.base_offset > replica->verified && !ledger->compacted) {
+            if (!is_deleted_damage(world, partition, header.base_offset)) return;
+            excuse(world, EXCUSE_DELETED_RECORDS_UNHEALED);
+        }
+        int32_t epoch = epoch_to_compare(world, server, partition, &header);
+        if (epoch != header.leader_epoch) excuse(world, EXCUSE_DELETED_EPOCH_IGNORED);
+        header.leader_epoch = epoch;
+        if (replaces_deleted_damage(world, partition, &header, batch))
+            excuse(world, EXCUSE_DELETED_RECORDS_UNHEALED);
+        else if (world->bit_rot == NULL || !replica_files_is_placeholder(&header, batch))
             ledger_batch(ledger, server->name, &header, batch);
         world->counts[COUNT_BATCHES_COMPARED]++;
         replica->verified = batch_last_offset(&header) + 1;
@@ -180,7 +184,10 @@ static void verify_log(struct world *world,
      */
     bool awaits_repair = bit_rot_has_cut(world, server, partition) &&
                          log_has_damage(log, replica->verified, replica->verified + 1);
-    if (replica->verified < end && !partition->ledger.compacted && !in_journal && !awaits_repair)
+    if (replica->verified >= end || partition->ledger.compacted || in_journal) return;
+    if (awaits_repair)
+        excuse(world, EXCUSE_DAMAGED_REPLICA_LACKS_RECORDS);
+    else
         history_violation(&world->history, "I4: %s: %s has no batch at the committed offset %lld",
                           partition->ledger.name, server->name, (long long)replica->verified);
 }
@@ -202,7 +209,8 @@ static void inspect_replica(struct world *world,
     int64_t kept = world->unsynced ? log->written : log->durable;
     if (kept >= ledger->end) bit_rot_note_complete(world, server, partition);
     if ((partition->isr | partition->elr) & 1U << server->id && kept < ledger->end &&
-        !bit_rot_may_lack_records(world, server, partition, replica))
+        !(bit_rot_may_lack_records(world, server, partition, replica) &&
+          excuse(world, EXCUSE_DAMAGED_REPLICA_LACKS_RECORDS)))
         history_violation(&world->history,
                           "I8: %s: %s is in the ISR or ELR with offset %lld, but %lld is committed",
                           ledger->name, server->name, (long long)kept, (long long)ledger->end);

@@ -242,9 +242,10 @@ void keyed_jump(struct world *world, struct server *server, uint32_t shard)
             continue;
         complete_jump(world, &partition->ledger, replica);
         bool due = jump_us <= sim_now_us(world->sim) || replaces_absent_leader(world, replica);
-        /* It would become part of a damaged range, and no other replica could confirm the gap. */
-        due = due && !bit_rot_has_flaw(world, server, partition);
-        if (world->storm && due && partition->ledger.gap_count < LEDGER_GAPS_MAX)
+        if (!world->storm || !due || partition->ledger.gap_count == LEDGER_GAPS_MAX) continue;
+        if (bit_rot_has_flaw(world, server, partition))
+            excuse(world, EXCUSE_GAP_AFTER_DAMAGE_SPARED);
+        else
             jump(world, partition, replica);
     }
 }

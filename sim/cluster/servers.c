@@ -90,6 +90,7 @@ static void remove_if_duplicate(struct world *world,
         if ((present & suspects & 1U << i) == 0 ||
             !is_ambiguous(server, i, name, present & ~suspects))
             continue;
+        excuse(world, EXCUSE_OUTDATED_COPY_REMOVED);
         replay_journals(world, io, i);
         char aside[32];
         (void)snprintf(aside, sizeof(aside), "/outdated%u", server->removed_copies++);
@@ -126,8 +127,9 @@ static void remove_outdated_copies(struct world *world, struct server *server)
 /* A node refuses to start while the disk of its metadata log is full. A running node must go on. */
 static bool may_exit(struct world *world, const struct server *server)
 {
-    return server->impaired || (server->metadata_disk_full && !server->has_served) ||
-           crash_evidence_explains_exit(world, server) || bit_rot_explains_exit(world, server);
+    if (server->impaired || (server->metadata_disk_full && !server->has_served))
+        return excuse(world, EXCUSE_FAILING_NODE_EXITS);
+    return crash_evidence_explains_exit(world, server) || bit_rot_explains_exit(world, server);
 }
 
 void servers_start(struct world *world, struct server *server)
@@ -284,7 +286,7 @@ bool servers_journal_is_refused(struct server *server)
 }
 
 /* As the manual says, if the damage has hit a partition that has entries in a journal. */
-static void accept_loss_if_asked(const struct world *world, struct io *io)
+static void accept_loss_if_asked(struct world *world, struct io *io)
 {
     for (uint32_t i = 0; i < world->log_dir_count; i++) {
         bool refused = false;
@@ -294,6 +296,7 @@ static void accept_loss_if_asked(const struct world *world, struct io *io)
                                            .report = note_refusal,
                                            .context = &refused};
         if (journals_replay(io, &request, i) != 0 || !refused) continue;
+        excuse(world, EXCUSE_JOURNAL_REPAIRED);
         request.examine_only = false;
         request.accept_loss = true;
         (void)!journals_replay(io, &request, i);

@@ -231,7 +231,9 @@ static void choose_faults(struct world *world, struct chance *chance)
     for (uint32_t fault = COUNT_FIRST_FAULT; fault < world_faults_end(world); fault++)
         world->enabled[fault] = chance_percent(chance, 50);
     /* Errors destroy data that is written but not synced. */
-    if (world->unsynced) world->enabled[FAULT_DISK_ERROR] = false;
+    if (world->unsynced && world->enabled[FAULT_DISK_ERROR] &&
+        excuse(world, EXCUSE_UNSYNCED_DATA_SPARED))
+        world->enabled[FAULT_DISK_ERROR] = false;
     if (world->unsynced || world->log_dir_count == 1) world->enabled[FAULT_DIRECTORY] = false;
     world->enabled[FAULT_SICK_DISK] = world->features[FEATURE_SICK_DISKS];
     world->enabled[FAULT_ABSENCE] = false; /* It is a feature, and happens once. */

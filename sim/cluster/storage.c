@@ -129,6 +129,8 @@ static void check_no_false_damage(struct world *world,
                 &world->history, "%s: nothing was damaged, but %s lists offsets %lld to %lld as %s",
                 partition->ledger.name, server->name, (long long)range->start,
                 (long long)range->end - 1, range->place == LOG_LOSS_HOLE ? "missing" : "corrupt");
+        else
+            excuse(world, EXCUSE_DISK_ERROR_CORRUPT_RANGE);
 }
 
 void storage_inspect(struct world *world,

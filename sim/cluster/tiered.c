@@ -262,7 +262,7 @@ static bool may_stay(struct world *world,
     tier_format_key(&world->tiered.options.format, &p->name, segment, TIER_OBJECT_LOG, key);
     return remote_index_evidence(segment).objects == REMOTE_OBJECTS_INCOMPLETE &&
            !remote_index_permits(segment, REMOTE_USE_DELETE_COPY) &&
-           !sim_object_peek(world->sim, key).null;
+           !sim_object_peek(world->sim, key).null && excuse(world, EXCUSE_UNFINISHED_COPY_STAYS);
 }
 
 static const char *leader_problem(struct world *world, const struct replica *replica)

@@ -325,6 +325,7 @@ void world_run(const struct run_options *options, struct run_result *result)
     copies_audit(world);
     memset(result, 0, sizeof(*result));
     memcpy(result->counts, world->counts, sizeof(result->counts));
+    memcpy(result->excuses, world->history.excuses, sizeof(result->excuses));
     result->unavailable = world->unavailable;
     result->events = world->events;
     result->trace_hash = sim_trace_hash(world->sim);

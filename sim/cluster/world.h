@@ -193,6 +193,12 @@ void shape_world(struct world *world, const struct run_options *options);
 /* Print a line if the run is traced. */
 void world_trace(const struct world *world, const char *format, ...) PRINTF(2, 3);
 
+/* Count a use of the exception. Returns true, so that it can end a condition. */
+static inline bool excuse(struct world *world, enum excuse name)
+{
+    return history_excuse(&world->history, name);
+}
+
 static inline uint32_t world_data_partitions(const struct world *world)
 {
     return (uint32_t)world->history.topics[WORLD_DATA_TOPIC].partitions;

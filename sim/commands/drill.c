@@ -204,9 +204,12 @@ void drill_run_script(const struct run_options *options,
                                   .events = drill->events,
                                   .simulated_us = sim_now_us(drill->sim)};
     memcpy(result->drill_counts, drill->counts, sizeof(drill->counts));
-    for (uint32_t i = 0; i < DRILL_SITES && drill->sites[i].world != NULL; i++)
+    for (uint32_t i = 0; i < DRILL_SITES && drill->sites[i].world != NULL; i++) {
         for (uint32_t k = 0; k < COUNTS; k++)
             result->counts[k] += drill->sites[i].world->counts[k];
+        for (uint32_t k = 0; k < EXCUSES; k++)
+            result->excuses[k] += drill->sites[i].world->history.excuses[k];
+    }
     (void)snprintf(result->violation, sizeof(result->violation), "%s", violation_of(drill));
     drill_free(drill);
     (void)setrlimit(RLIMIT_NOFILE, &descriptors);

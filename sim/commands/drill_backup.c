@@ -299,8 +299,9 @@ void drill_backup(struct drill *drill)
 
     verify(&s);
     if (s.first_kept == s.point_count) return;
-    /* Two corrupt transfers of one object cannot be told from damage. */
-    if (s.is_damaged) drill->features[DRILL_STORE_FAULTS] = false;
+    if (s.is_damaged && drill->features[DRILL_STORE_FAULTS] &&
+        excuse(s.prod->world, EXCUSE_CORRUPT_TRANSFERS_SPARED))
+        drill->features[DRILL_STORE_FAULTS] = false;
     start_standby(&s);
     uint32_t chosen = s.first_kept + script_draw(drill, s.point_count - s.first_kept);
     restore(&s, &s.points[chosen], "");

@@ -272,7 +272,8 @@ static bool is_demoted(void *context)
     struct promise remaining = s->promise;
     const struct image *image = script_image(s->drill, s->to);
     for (uint32_t log = 0; log < SITE_LOGS; log++)
-        if (site_topic_state(image, "", log) == SITE_TOPIC_MISSING)
+        if (site_topic_state(image, "", log) == SITE_TOPIC_MISSING &&
+            remaining.logs[log].source != NULL && excuse(s->to->world, EXCUSE_INTERRUPTED_DEMOTION))
             remaining.logs[log].source = NULL;
     return promise_has_topics(s->drill, &remaining, copy_of(s, PROMISE_MIRROR));
 }

@@ -63,10 +63,13 @@ static bool has_former_throttles(struct script *s)
     for (const struct image_object *at = NULL;
          (at = image_next(image, IMAGE_CONFIGS, at)) != NULL;) {
         const struct image_configs *configs = (const void *)at;
-        if (is_named_as_down(s, configs->resource)) continue;
+        if (is_named_as_down(s, configs->resource) &&
+            excuse(s->site->world, EXCUSE_DOWN_BROKER_KEEPS_THROTTLE))
+            continue;
         /* Nobody can change the configs of a broker that has been removed. */
         if (configs->type == IMAGE_RESOURCE_BROKER && configs->resource.size > 0 &&
-            image_broker(image, configs->resource.data[0] - '0') == NULL && s->was_warned)
+            image_broker(image, configs->resource.data[0] - '0') == NULL && s->was_warned &&
+            excuse(s->site->world, EXCUSE_DOWN_BROKER_KEEPS_THROTTLE))
             continue;
         for (const struct image_config *config = configs->items;
              config < configs->items + configs->count; config++) {
@@ -262,7 +265,8 @@ void drill_moves(struct drill *drill)
     if (s.is_limited) script_limit_disks(s.site, FIRST_LIMITED, SITE_DISK_LIMIT_BYTES);
     script_start_production(drill);
     /* A broker at its limit may delete records to make room for those of producers. */
-    if (s.is_limited) applications_stop(drill);
+    if (s.is_limited && excuse(s.site->world, EXCUSE_DISK_LIMIT_STOPS_PRODUCERS))
+        applications_stop(drill);
     for (size_t i = 0; i < ARRAY_SIZE(own_throttles) && features[DRILL_OWN_THROTTLES]; i++)
         if (script_replace_configs(drill, s.site, own_throttles[i]) != KAFKA_NONE)
             script_fail(drill, "%s cannot be set", own_throttles[i].name);

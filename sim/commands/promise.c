@@ -202,7 +202,8 @@ static bool has_group_offset(const struct comparison *c, enum site_log log)
     if (offset > MIN(commits->sent, c->partitions[log]->ledger.end))
         return differs(c, log, "makes its group skip records, with offset", offset);
     for (uint32_t i = 0; i < commits->unanswered_count; i++)
-        if (commits->unanswered[i] == offset) return true;
+        if (commits->unanswered[i] == offset)
+            return offset >= promised || excuse(c->copy.site->world, EXCUSE_LATE_REQUEST);
     return offset >= promised || differs(c, log, "has the outdated group offset", offset);
 }
 

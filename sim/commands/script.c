@@ -38,7 +38,7 @@ void script_phase(struct drill *drill, const char *name)
 void script_pause(struct drill *drill)
 {
     struct caller *admin = &drill->admin;
-    /* The one case in which a cluster does not recover by itself; see sim/README.md. */
+    /* A cluster needs an operator only for the elections of actor_operator.c. */
     for (uint32_t i = 0; i < DRILL_SITES && drill->storm.end_us == 0; i++)
         if (site_is_on(&drill->sites[i])) actor_operator_call(drill->sites[i].world);
     (void)fiber_turn(&admin->fiber, admin->io, io_now_ms(admin->io) + PAUSE_MS);
@@ -242,4 +242,5 @@ void script_lift_disk_limits(struct drill *drill, struct site *site, uint32_t fi
     script_limit_disks(site, first_index, 0);
     script_await_ready(drill, site);
     drill->counts[DRILL_LIMITS_RAISED]++;
+    excuse(site->world, EXCUSE_DISK_LIMIT_RAISED);
 }

@@ -209,7 +209,9 @@ static bool follower_accepts(struct follower *follower, int16_t error, int32_t e
     if (news) follower->leader_epoch = epoch;
     if (error == KAFKA_NONE) return !news;
     if (error != KAFKA_FENCED_LEADER_EPOCH && error != KAFKA_NOT_LEADER_OR_FOLLOWER &&
-        error != KAFKA_BROKER_NOT_AVAILABLE && !follower->link.troubled)
+        error != KAFKA_BROKER_NOT_AVAILABLE &&
+        !(follower->link.troubled &&
+          history_excuse(follower->history, EXCUSE_FAILING_NODE_RESPONSE)))
         history_violation(follower->history, "I24: Fetch of the metadata log: error %d", error);
     if (error != KAFKA_FENCED_LEADER_EPOCH || !news) follower_later(follower);
     return false;

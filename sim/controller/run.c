@@ -170,6 +170,8 @@ static void run_start(struct run *run)
     if (run->mend_us == 0)
         history_violation(&run->history, "the node could not be opened; %s",
                           cluster_last_words(&run->cluster));
+    else
+        history_excuse(&run->history, EXCUSE_FAILING_NODE_EXITS);
     cluster_crash(&run->cluster, SIM_CRASH_KILL, 0);
     run_heal(run);
     run_down(run);
@@ -261,6 +263,7 @@ static void run_maybe_mend(struct run *run)
     if (run->mend_us == 0 || sim_now_us(run->world) < run->mend_us) return;
     run_heal(run);
     if (!run->replaced || run->cluster.node == NULL) return;
+    history_excuse(&run->history, EXCUSE_DISK_ERROR_RESTART);
     history_power_cut(&run->history);
     if (chance_percent(&run->faults, 50)) {
         run_stop(run);
@@ -456,6 +459,7 @@ void run_seed(const struct run_options *options, struct run_result *result)
     run_phases(run);
     result->trace_hash = sim_trace_hash(run->world);
     result->simulated_us = sim_now_us(run->world);
+    memcpy(result->excuses, run->history.excuses, sizeof(result->excuses));
     population_tell(&run->population, &result->population);
     (void)snprintf(result->violation, sizeof(result->violation), "%s", run->history.violation);
     for (uint32_t i = 0; i < run->client_count; i++)

@@ -71,6 +71,8 @@ void client_error(struct client *client, const char *what, int16_t error)
         history_violation(client->history, "I24: %s: error %d to a request in order", what, error);
         return;
     }
+    if (!history_error_is_transient(error))
+        history_excuse(client->history, EXCUSE_FAILING_NODE_RESPONSE);
     client_rests(client, CLIENT_RETRY_MS);
     wire_link_drop(&client->link);
 }

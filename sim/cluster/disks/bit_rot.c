@@ -69,7 +69,9 @@ static bool has_other_copy(struct world *world,
         replica_files_read(world, other, partition, files);
         bool flawed = replica_files_have_flaw(files, offsets) ||
                       (bit_rot_has_cut(world, other, partition) && files->end < offsets.end);
-        if (flawed && world->features[FEATURE_REASSIGNMENTS]) return false;
+        if (flawed && world->features[FEATURE_REASSIGNMENTS] &&
+            excuse(world, EXCUSE_SECOND_COPY_SPARED))
+            return false;
         found |= !flawed && bit_rot_is_in_isr(partition, other) && other->loss_us == 0 &&
                  !bit_rot_has_cut(world, other, partition) && files->start <= offsets.start &&
                  files->end >= offsets.end;
@@ -249,18 +251,20 @@ static bool may_be_uploading(const struct log *log, const struct segment *segmen
            segment->base <= MAX(log_remote_end(log), log->start);
 }
 
-/* The rest is under "Limits" in docs/reference/healing.md. `log` may be NULL. */
-static bool can_be_found(const struct world_partition *partition,
-                         const struct log *log,
-                         const char *path,
-                         enum replica_flaw_kind kind)
+/* Whether the broker might not find such a flaw. `log` may be NULL. */
+static bool is_spared(struct world *world,
+                      const struct world_partition *partition,
+                      const struct log *log,
+                      const char *path,
+                      enum replica_flaw_kind kind)
 {
     const struct segment *segment = segment_of(log, path);
-    if (may_be_uploading(log, segment)) return false;
-    if (kind == REPLICA_FLAW_EPOCH)
-        return segment != NULL && segment->epochs == SEGMENT_EPOCHS_AGREE;
-    return kind != REPLICA_FLAW_NEAR_OFFSET ||
-           (!partition->ledger.compacted && partition->ledger.gap_count == 0);
+    if (may_be_uploading(log, segment)) return excuse(world, EXCUSE_UPLOAD_SPARED);
+    if (kind == REPLICA_FLAW_EPOCH && (segment == NULL || segment->epochs != SEGMENT_EPOCHS_AGREE))
+        return excuse(world, EXCUSE_UNCHECKED_EPOCH_SPARED);
+    return kind == REPLICA_FLAW_NEAR_OFFSET &&
+           (partition->ledger.compacted || partition->ledger.gap_count > 0) &&
+           excuse(world, EXCUSE_OFFSET_IN_GAP_SPARED);
 }
 
 static void damage_segment(struct world *world, const struct choice *choice, bool loses_sector)
@@ -281,7 +285,7 @@ static void damage_segment(struct world *world, const struct choice *choice, boo
     if (log == NULL && choice->server->base.io != NULL) return;
     enum replica_flaw_kind kind = replica_files_kind_of(segment, &flaw);
     if (kind != REPLICA_FLAW_CHECKED && !world->features[FEATURE_ROT_HEADERS]) return;
-    if (!can_be_found(partition, log, path, kind)) return;
+    if (is_spared(world, partition, log, path, kind)) return;
     flaw.spares_send_file = kind != REPLICA_FLAW_CHECKED; /* No client could notice. */
     /* The page that takes appends stays in the page cache. */
     replica_files_read(world, choice->server, partition, &rot->own);
@@ -289,6 +293,7 @@ static void damage_segment(struct world *world, const struct choice *choice, boo
     if (!has_other_copy(world, choice->server, partition, offsets) ||
         !add_flaw(world, choice->server, path, flaw))
         return;
+    if (flaw.spares_send_file) excuse(world, EXCUSE_HEADER_FLIP_HIDDEN);
     world_trace(world, "that damages offsets %lld to %lld", (long long)offsets.start,
                 (long long)offsets.end - 1);
     rot->last_damaged = partition;
@@ -297,7 +302,7 @@ static void damage_segment(struct world *world, const struct choice *choice, boo
 
 /* The manual restores meta.properties from the node's metadata log, and that log from the other
  * voters. The simulated operator does not replace a voter of a dynamic quorum. */
-static bool may_damage(const struct world *world, const struct server *server, enum feature kind)
+static bool may_damage(struct world *world, const struct server *server, enum feature kind)
 {
     const struct server *victim = world->bit_rot->metadata_victim;
     struct bit_rot_files meta;
@@ -307,8 +312,10 @@ static bool may_damage(const struct world *world, const struct server *server, e
     if (kind != FEATURE_ROT_METADATA_LOG) return true;
     bit_rot_find(world, server, FEATURE_ROT_META_PROPERTIES, &meta);
     if (meta.count > 0 || (victim != NULL && victim != server)) return false;
-    return !server->base.shape.controller ||
-           (!world->dynamic_quorum && world->controller_count >= 3);
+    bool replaceable =
+        !server->base.shape.controller || (!world->dynamic_quorum && world->controller_count >= 3);
+    if (!replaceable) excuse(world, EXCUSE_VOTER_METADATA_SPARED);
+    return replaceable;
 }
 
 /* No broker can notice that. See "Corruption" in docs/reference/storage-failures.md. */
@@ -344,7 +351,9 @@ static void damage_any_file(struct world *world)
     if (!world->features[choice.kind] || !may_damage(world, choice.server, choice.kind)) return;
     for (uint32_t i = 0; i < choice.server->base.shape.log_dir_count; i++)
         sim_files_walk(choice.server->base.machine, cluster_log_dirs[i], consider, &choice);
-    if (choice.seen == 0 || is_second_flaw_of_starts(&choice)) return;
+    if (choice.seen == 0 ||
+        (is_second_flaw_of_starts(&choice) && excuse(world, EXCUSE_SECOND_START_FLAW_SPARED)))
+        return;
 
     bool loses_sector = world->features[FEATURE_UNREADABLE_SECTORS] && chance_percent(chance, 30);
     if (choice.kind == FEATURE_ROT_SEGMENTS) {
@@ -366,7 +375,9 @@ static void damage_any_file(struct world *world)
     if (!world->features[FEATURE_ROT_HEADERS] &&
         replica_files_flips_header(choice.path.text, content, &flaw))
         return;
-    if (!changes_high_watermark(&choice, &flaw))
+    if (changes_high_watermark(&choice, &flaw))
+        excuse(world, EXCUSE_WATERMARK_DIGIT_SPARED);
+    else
         (void)add_flaw(world, choice.server, choice.path.text, flaw);
 }
 

@@ -94,10 +94,16 @@ static void prepare_recovery(struct world *world,
         if (!unnoticed && !any_may_stop && !may_stop_recovery(&partition->ledger, files, flaw))
             continue;
         if (flaw->kind == REPLICA_FLAW_PLACEHOLDER ||
-            (!unnoticed && has_other_whole_log(world, server, partition)))
+            (!unnoticed && has_other_whole_log(world, server, partition))) {
             *cut_of(world, server, partition) = true;
+            continue;
+        }
+        if (!unnoticed)
+            excuse(world, EXCUSE_LAST_WHOLE_LOG_RESTORED);
         else
-            undo(world, server, flaw->path.text, flaw->at_bytes);
+            excuse(world, flaw->kind == REPLICA_FLAW_EPOCH ? EXCUSE_UNCHECKED_EPOCH_SPARED
+                                                           : EXCUSE_OFFSET_IN_GAP_SPARED);
+        undo(world, server, flaw->path.text, flaw->at_bytes);
     }
 }
 
@@ -135,7 +141,7 @@ static void prepare_files(struct world *world, const struct server *server, enum
     }
     for (uint32_t i = 0; !needed && files.count > 0 && i < world->partition_count; i++)
         *cut_of(world, server, &world->partitions[i]) = true;
-    if (needed) undo_files(world, server, &files);
+    if (needed && excuse(world, EXCUSE_LAST_WHOLE_LOG_RESTORED)) undo_files(world, server, &files);
 }
 
 static bool may_refuse_journal(const struct world *world, const struct server *server)
@@ -156,6 +162,7 @@ static void prepare_journals(struct world *world, struct server *server)
     prepare_files(world, server, FEATURE_ROT_PARTITION_FILES);
     if (!servers_journal_is_refused(server)) return;
     world->counts[COUNT_REPAIRS]++;
+    excuse(world, EXCUSE_JOURNAL_REPAIRED);
     if (!operator_replay(world, server, true, false))
         (void)operator_replay(world, server, false, true);
 }
@@ -196,7 +203,7 @@ static bool repair_node(struct world *world, struct server *server)
         }
     }
     world->counts[COUNT_REPAIRS]++;
-    return true;
+    return excuse(world, EXCUSE_NODE_FILES_REPAIRED);
 }
 
 bool bit_rot_before_start(struct world *world, struct server *server)

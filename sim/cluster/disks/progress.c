@@ -148,7 +148,10 @@ static bool must_take_writes(struct world *world, const struct progress *progres
         const struct replica *replica = progress_replica(world, i, index);
         has_records |= ((partition->isr | partition->elr) & 2U << i) != 0;
         if (replica == NULL) continue;
-        working_count += progress_condition(progress, replica) <= DISK_SLOW;
+        bool works = progress_condition(progress, replica) <= DISK_SLOW;
+        if (!works && condition_of(&progress->servers[i], replica->log) <= DISK_SLOW)
+            excuse(world, EXCUSE_REPLACED_LOG_WAITS);
+        working_count += works;
         min_insync =
             topic_setting_number(replica->node, log_topic(replica->log), "min.insync.replicas");
     }

@@ -139,6 +139,7 @@ static void probe_idle_directory(struct world *world, const struct server *serve
     struct node *node = server->base.node == NULL ? NULL : server->base.node->peers[0];
     if (node == NULL || disks_report(node, 0).latency_ms != DISK_LATENCY_UNKNOWN) return;
     world_trace(world, "operator: asks %s about its disks", server->name);
+    excuse(world, EXCUSE_IDLE_DISK_PROBE);
     disks_refresh(node);
     io_wake(node->io);
 }
@@ -168,7 +169,9 @@ static void await_metadata(struct world *world, const struct sickness *sickness)
             probe_us = INT64_MAX;
         }
         bool is_late = sim_now_us(world->sim) >= deadline_us;
-        if (is_late && !leads && sickness->began_in_startup && has_never_caught_up(server)) return;
+        if (is_late && !leads && sickness->began_in_startup && has_never_caught_up(server) &&
+            excuse(world, EXCUSE_STARTING_NODE_WAITS))
+            return;
         if (is_late)
             history_violation(&world->history, "I23: %s %s while its metadata directory is %s",
                               server->name, leads ? "leads the quorum" : "has stale metadata",
@@ -192,6 +195,7 @@ void sick_disk_phase(struct world *world, bool (*started)(struct world *world, b
     /* So may one whose other replicas were emptied while the disk still worked. */
     bool refetches = world->features[FEATURE_REFETCHES];
     world->features[FEATURE_REFETCHES] = false;
+    if (reassigns || refetches) excuse(world, EXCUSE_LASTING_FAULT_KEEPS_REPLICAS);
     world_await(world, "startup", started);
     world_pass(world, 300000 + chance_below(&world->faults, 500000));
     if (history_violated(&world->history)) return;

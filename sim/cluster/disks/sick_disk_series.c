@@ -122,7 +122,9 @@ static void check_no_step_aside_for_hung_disks(const struct series *series)
         for (uint32_t index = 0; index < world_data_partitions(world); index++) {
             const struct replica *replica = replica_of(series, i, index);
             if (replica != NULL && replica->aside != DISK_HEALTHY &&
-                (series->was_carrying[i] & 1U << index) != 0 && others_hung_first(series, i, index))
+                (series->was_carrying[i] & 1U << index) != 0 &&
+                others_hung_first(series, i, index) &&
+                !(world->network_stalls && excuse(world, EXCUSE_LATE_DISK_REPORT)))
                 history_violation(
                     &world->history, "I23: %s steps aside from %s for replicas on hung disks",
                     world->servers[i].name, data_partition(world, index)->ledger.name);
@@ -135,8 +137,7 @@ static void pass(struct series *series, int64_t duration_us)
     int64_t end_us = sim_now_us(world->sim) + duration_us;
     while (!history_violated(&world->history) && sim_now_us(world->sim) < end_us) {
         world_tick(world);
-        /* A stalled connection can deliver two reports at once. */
-        if (!world->network_stalls) check_no_step_aside_for_hung_disks(series);
+        check_no_step_aside_for_hung_disks(series);
     }
 }
 
@@ -262,6 +263,7 @@ void sick_disk_series(struct world *world, bool (*started)(struct world *world, 
                                              FEATURE_THROTTLES};
     bool features[FEATURES];
     memcpy(features, world->features, sizeof(features));
+    if (features[FEATURE_REASSIGNMENTS]) excuse(world, EXCUSE_LASTING_FAULT_KEEPS_REPLICAS);
     for (uint32_t i = 0; i < ARRAY_SIZE(suspended); i++)
         world->features[suspended[i]] = false;
     world_await(world, "startup", started);

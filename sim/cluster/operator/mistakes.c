@@ -453,6 +453,7 @@ static void copy_object(void *context, const char *key, struct view bytes)
 {
     struct world *world = context;
     world_trace(world, "operator: copies %s from the mount point to the store", key);
+    excuse(world, EXCUSE_MOUNT_POINT_ADOPTED);
     sim_object_write(world->sim, key, bytes);
 }
 
@@ -519,7 +520,7 @@ bool mistakes_restore_tiering(struct world *world)
         !is_tiering(world, operator_image(world), "false"))
         return false;
     set_tiering(world, NULL, "true");
-    return true;
+    return excuse(world, EXCUSE_REMOTE_OFFSETS_GIVEN_UP);
 }
 
 static void link_controllers(struct world *world, struct server *server, bool up)

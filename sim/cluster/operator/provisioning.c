@@ -362,5 +362,5 @@ bool provisioning_recover_quorum(struct world *world)
         return false;
     mistakes->quorum_recovered = true;
     make_only_voter(world, world->server_count);
-    return true;
+    return excuse(world, EXCUSE_METADATA_REPAIRED);
 }

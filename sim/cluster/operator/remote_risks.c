@@ -165,7 +165,7 @@ static void allow_aside_if_checked(struct world *world, const struct tier_parsed
         const struct remote_checked *checked = &world->mistakes.risks.checked[batch->log];
         if (uuid_equal(checked->topic_id, parsed->partition.topic_id) &&
             batch->offset >= parsed->offset_first && batch->offset < checked->end)
-            batch->duty = MAX(batch->duty, COPIES_KEEP);
+            copies_relax(world, batch, COPIES_KEEP, EXCUSE_RECORDS_SET_ASIDE);
     }
 }
 
@@ -205,7 +205,7 @@ static void damage_any_object(struct world *world)
     uint32_t pick = chance_below(&risks->chance, sim_object_count(world->sim));
     (void)snprintf(key, sizeof(key), "%s", sim_object_key(world->sim, pick));
     if (!tier_format_parse_key(&world->tiered.options.format, key, &parsed) ||
-        !replicas_can_notice(world, &parsed))
+        (!replicas_can_notice(world, &parsed) && excuse(world, EXCUSE_LAST_REMOTE_COPY_SPARED)))
         return;
     risks->next_damage_us = sim_now_us(world->sim) + chance_below(&risks->chance, 1500000);
     copies_audit(world);

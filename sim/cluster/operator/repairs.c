@@ -64,6 +64,7 @@ static bool repair_journals(struct world *world)
     for (uint32_t i = 0; i < world->server_count; i++) {
         struct server *server = &world->servers[i];
         if (!repairs_has_failed(server)) continue;
+        excuse(world, EXCUSE_JOURNAL_REPAIRED);
         operator_stop(world, server, OPERATOR_KILL);
         if (!operator_replay(world, server, world->mistakes.forces_replay, false))
             (void)operator_replay(world, server, false, true);
@@ -102,6 +103,7 @@ static struct server *find_refusing(struct world *world)
 static void spread_metadata(struct world *world, const struct server *source, bool is_older)
 {
     world_trace(world, "operator: the metadata of %s is to count", source->name);
+    excuse(world, EXCUSE_METADATA_REPAIRED);
     for (uint32_t i = 0; i < world->server_count; i++)
         operator_stop(world, &world->servers[i], OPERATOR_KILL);
     if (world->features[FEATURE_REASSIGNMENTS]) copies_allow_aside(world);
@@ -162,6 +164,7 @@ static bool return_moved_directories(struct world *world)
         struct sim_node *machine = move->server->base.machine;
         if (!sim_files_exist(machine, move->to.text) || sim_files_exist(machine, move->from.text))
             continue;
+        excuse(world, EXCUSE_OFFLINE_PARTITION_REPAIRED);
         operator_stop(world, move->server, OPERATOR_SHUTDOWN);
         world_trace(world, "operator: puts %s back on %s", move->from.text, move->server->name);
         (void)sim_files_move(machine, move->to.text, move->from.text);
@@ -264,6 +267,7 @@ static void take_exit(struct world *world, const struct image_topic *topic, int3
     /* "Unless its disk was restored from an older copy", which takes a mistake. */
     if (plan.rival != NULL && !world->features[FEATURE_MISTAKES]) copy = plan.rival;
     if (copy == NULL) return;
+    excuse(world, EXCUSE_OFFLINE_PARTITION_REPAIRED);
     const struct server *server = &world->servers[copy->broker - 1];
     if (plan.exit != REPAIR_PUT_BACK && world->features[FEATURE_MISTAKES])
         give_up_others(world, topic, index, copy);
@@ -353,7 +357,7 @@ static bool accept_if_advised(struct world *world, const struct image_topic *top
         if (advice != NULL && strstr(advice, "bring a deleted key back") != NULL)
             bit_rot_give_up_tombstones(world, replica);
         send_action(world, topic, index, &world->servers[i], REPAIR_ACTION_ACCEPT_LOSS);
-        return true;
+        return excuse(world, EXCUSE_DAMAGED_RANGE_ACCEPTED);
     }
     return false;
 }
@@ -372,7 +376,7 @@ static bool accept_corrupt_range_of_leader(struct world *world,
          i++) {
         if (range->state != LOG_LOSS_NO_COPY || range->place != LOG_LOSS_CORRUPT) continue;
         send_action(world, topic, index, leader, REPAIR_ACTION_ACCEPT_LOSS);
-        return true;
+        return excuse(world, EXCUSE_DAMAGED_RANGE_ACCEPTED);
     }
     return false;
 }
@@ -410,7 +414,7 @@ static bool lower_min_insync_if_advised(struct world *world,
         if (found == NULL) continue;
         lower_min_insync(world, &world->servers[i], topic->name,
                          view_of(found + strlen(option), 1));
-        return true;
+        return excuse(world, EXCUSE_MIN_ISR_LOWERED);
     }
     return false;
 }
@@ -454,7 +458,7 @@ static bool give_up_differing_offsets(struct world *world, const struct server *
                 cancel_reassignment(world, server, i);
             else
                 lower_min_insync(world, server, view_of_string(p->topic), VIEW("1"));
-            return true;
+            return excuse(world, EXCUSE_REMOTE_OFFSETS_GIVEN_UP);
         }
     }
     return false;
@@ -479,7 +483,7 @@ static bool give_up_remote_offsets(struct world *world,
         const struct image_partition *state = operator_partition(operator_image(world), name);
         if (strstr(line, subject) == NULL || state == NULL || state->leader != server->id) continue;
         delete_records(world, server, i, strtoll(number + strlen(advice), NULL, 10) + 1);
-        return true;
+        return excuse(world, EXCUSE_REMOTE_OFFSETS_GIVEN_UP);
     }
     return false;
 }
@@ -500,7 +504,7 @@ static bool refetch_follower(struct world *world, const struct server *server, c
             if (strstr(line, subject) == NULL) continue;
             copies_allow_aside(world);
             send_action(world, at, i, server, REPAIR_ACTION_REFETCH);
-            return true;
+            return excuse(world, EXCUSE_METADATA_REPAIRED);
         }
     return false;
 }
@@ -521,7 +525,7 @@ static bool delete_damaged_copy(struct world *world, const char *line)
                    is_manifest ? "rsm-manifest" : "log");
     if (!remote_risks_damaged(world, key) || !sim_object_remove(world->sim, key)) return false;
     world_trace(world, "operator: deletes the object %s", key);
-    return true;
+    return excuse(world, EXCUSE_DAMAGED_OBJECT_DELETED);
 }
 
 static bool delete_any_damaged_copy(struct world *world)
@@ -598,7 +602,7 @@ static bool restart_unready(struct world *world)
             continue;
         operator_stop(world, server, OPERATOR_KILL);
         operator_start(world, server);
-        return true;
+        return excuse(world, EXCUSE_METADATA_REPAIRED);
     }
     return false;
 }
