@@ -1,14 +1,17 @@
 """Which files the default build optimizes less, and that no other build does."""
+import os
 import re
 import subprocess
 
 from dohle import ROOT
 
+UNLOCKED = os.environ["PATH"].replace(f"{ROOT}/test/toolchains/bin:", "")  # These makes write nothing, so no other suite should wait for them.
+
 
 def levels(folder, *targets):
     """The -O option of each source that make would compile for these targets below `folder`."""
     commands = subprocess.check_output(["make", "-n", "-B", "V=1", "GEN_STAMP=", f"B={folder}", *(f"{folder}/{target}" for target in targets)],
-                                       cwd=ROOT, text=True)
+                                       cwd=ROOT, text=True, env=os.environ | {"PATH": UNLOCKED})
     return {source: level for level, source in re.findall(r" (-O\w) .* -c (src/\S+\.c) ", commands)}
 
 
