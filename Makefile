@@ -35,6 +35,8 @@ PREFIX ?= /usr/local
 # Before a command, $(call step,NAME) replaces its echo with NAME and the target. `make -s` prints neither.
 SILENT  := $(findstring s,$(firstword -$(MAKEFLAGS)))
 step     = $(if $(V)$(SILENT),,@printf '  %-4s %s\n' $(1) $@; )
+# Otherwise make tries its built-in rules on thousands of files, which takes over a second of every run.
+MAKEFLAGS += --no-builtin-rules
 
 # gnu17: C17 with the attributes and statement forms of gcc and clang.
 CSTD     = -std=gnu17
