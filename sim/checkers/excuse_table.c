@@ -76,8 +76,8 @@ const struct excuse_row excuse_table[EXCUSES] = {
         .sentence = "A new leader's high watermark can at first be lower than its predecessor's."},
     [EXCUSE_LATE_REQUEST] = {
         "late-request", EXCUSE_IN_CLUSTER, EXCUSE_RARE,
-        .reason = "A throttle that a timed-out request has set is removed again, and a copy may "
-                  "have the offset of an unanswered commit.",
+        .reason = "A throttle or a quota that a timed-out request may have set is removed again, "
+                  "and a copy may have the offset of an unanswered commit.",
         .page = "reference/failover.md",
         .sentence = "A request that has timed out can still take effect, even after a later "
                     "request."},
@@ -117,13 +117,27 @@ const struct excuse_row excuse_table[EXCUSES] = {
         .page = "reference/storage.md",
         .sentence = "As in Kafka, a lookup by timestamp can find no offset if a deleted record in "
                     "the log's first segments matches it."},
+    [EXCUSE_LOG_START_FALLS] = {
+        "log-start-falls", EXCUSE_IN_SINGLE, 21,
+        .reason = "After a restart, a log may start at a lower offset than before.",
+        .page = "reference/storage.md",
+        .sentence = "The log start offset is stored in the background, so records that "
+                    "DeleteRecords has just deleted can reappear after a crash."},
     [EXCUSE_FAILING_NODE_RESPONSE] = {
         "failing-node-response", EXCUSE_IN_CLUSTER, EXCUSE_RARE,
         .reason = "During a disk or memory fault, any retriable error and outdated metadata are "
-                  "accepted. So is UNKNOWN_SERVER_ERROR from the first such fault on.",
+                  "accepted. From the first such fault on, so is UNKNOWN_SERVER_ERROR, and a "
+                  "leader need not know the end of an epoch without records.",
         .page = "reference/storage-failures.md",
         .sentence = "While a node's disk or memory fails, its metadata can be outdated, and a "
                     "request can get `UNKNOWN_SERVER_ERROR`."},
+    [EXCUSE_DELETED_TOPIC_SERVED] = {
+        "deleted-topic-served", EXCUSE_IN_CLUSTER, EXCUSE_RARE,
+        .reason = "A deleted topic may be served for 5 s, and longer by a broker with outdated "
+                  "metadata. In a cluster, Metadata may still return its id.",
+        .page = "reference/failover.md",
+        .sentence = "A broker lists and serves a deleted topic until it has applied the "
+                    "deletion."},
     [EXCUSE_CLASSIC_MEMBER_RETURNS] = {
         "classic-member-returns", EXCUSE_IN_SINGLE, EXCUSE_RARE,
         .reason = "A removed or fenced member of a classic group may be back after a restart of "
@@ -131,6 +145,12 @@ const struct excuse_row excuse_table[EXCUSES] = {
         .page = "reference/groups.md",
         .sentence = "If the coordinator restarts before that, a member that has left or was "
                     "replaced is back for one session."},
+    [EXCUSE_CLASSIC_MEMBER_FORGOTTEN] = {
+        "classic-member-forgotten", EXCUSE_IN_SINGLE, EXCUSE_RARE,
+        .reason = "A member that has not completed a SyncGroup may be unknown after a restart, or "
+                  "after a disk or memory fault.",
+        .page = "reference/groups.md",
+        .sentence = "A group's members are stored when a rebalance ends."},
     [EXCUSE_LOADING_COORDINATOR] = {
         "loading-coordinator", EXCUSE_IN_SINGLE, EXCUSE_RARE,
         .reason = "A removed member's Heartbeat may succeed until the coordinator is known to "
@@ -441,6 +461,12 @@ const struct excuse_row excuse_table[EXCUSES] = {
                   "a broker, or has a follower fetch its log again.",
         .page = "reference/quorum.md",
         .sentence = "Do not restore one controller's metadata directory from an older copy."},
+    [EXCUSE_REUSED_EPOCH_UNCHECKED] = {
+        "reused-epoch-unchecked", EXCUSE_IN_CLUSTER, 47,
+        .reason = "After metadata was lost, replicas may have different records with the same "
+                  "leader epoch. It counts the seeds that lose metadata.",
+        .page = "repair/diverged-metadata.md",
+        .sentence = "two leaders have written different records with the same leader epoch."},
     [EXCUSE_REMOTE_OFFSETS_GIVEN_UP] = {
         "remote-offsets-given-up", EXCUSE_IN_CLUSTER, EXCUSE_RARE,
         .reason = "An operator deletes records or switches tiering on again if the store and the "

@@ -180,7 +180,10 @@ void history_log_start(struct history *history, uint32_t log, int64_t offset, ui
         history_violation(history, "I20: log %u begins at %lld, nobody asked for more than %lld",
                           log, (long long)offset, (long long)history->logs[log].deletable);
     if (restarts != history->restarts) return;
-    if (history->logs[log].start_restarts != restarts) history->logs[log].start = 0;
+    if (history->logs[log].start_restarts != restarts) {
+        if (offset < history->logs[log].start) history_excuse(history, EXCUSE_LOG_START_FALLS);
+        history->logs[log].start = 0;
+    }
     history->logs[log].start_restarts = restarts;
     history->logs[log].start = MAX(history->logs[log].start, offset);
 }

@@ -193,8 +193,10 @@ void membership_removed(struct membership *group, uint32_t at, int64_t sent_us, 
     bool known = seat->durable || (seat->restarts == history->restarts &&
                                    seat->good_us > history->trouble_us); /* It may load anew. */
     int64_t until_us = seat->good_us + (int64_t)seat->patience_ms * 1000;
-    if (seat->good_us > 0 && known && sent_us + group->slack_us < until_us &&
-        !seat_replaced(group, at))
+    bool early =
+        seat->good_us > 0 && sent_us + group->slack_us < until_us && !seat_replaced(group, at);
+    if (early && !known) history_excuse(group->history, EXCUSE_CLASSIC_MEMBER_FORGOTTEN);
+    if (early && known)
         history_violation(group->history,
                           "kept: %s: member %s (epoch %d) spoke in time, %lld ms after a good "
                           "answer's request, and was removed: error %d",

@@ -155,8 +155,9 @@ static void judge_epoch(struct history *history, const struct places_one *one)
     struct known known;
     int64_t end = one->high_low;
     bool none = one->epoch < 0 && one->offset < 0;
+    int32_t leader_epoch = end > one->start_high ? one->epoch_low : -1;
     /* Without memory a leader has not noted its epoch yet. */
-    int32_t latest = history->troubles == 0 && end > one->start_high ? one->epoch_low : -1;
+    int32_t latest = history->troubles == 0 ? leader_epoch : -1;
     if (!none && (one->epoch < 0 || one->offset < 0)) wrong(history, one, "P4: half of an answer");
     if (one->epoch > one->of_epoch) wrong(history, one, "P4: a later epoch");
     for (int64_t at = one->start_high; at < end; at++) {
@@ -166,6 +167,8 @@ static void judge_epoch(struct history *history, const struct places_one *one)
     }
     if (none && one->of_epoch >= 0 && one->of_epoch <= latest)
         wrong(history, one, "P4: the epoch is known");
+    else if (none && one->of_epoch >= 0 && one->of_epoch <= leader_epoch)
+        history_excuse(history, EXCUSE_FAILING_NODE_RESPONSE);
     bool last = one->of_epoch >= MAX(latest, one->epoch_low);
     if (!none && one->quiet && end > 0 && last && one->offset != end)
         wrong(history, one, "P4: the last epoch ends where the log does");

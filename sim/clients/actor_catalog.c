@@ -31,6 +31,7 @@ static void send_quota(struct catalog *self, int32_t node_id)
     struct alter_client_quotas_request_entry_data entry = {
         .entity.items = &entity, .entity.count = 1, .ops.items = &operation, .ops.count = 1};
     struct alter_client_quotas_request request = {.entries.items = &entry, .entries.count = 1};
+    if (self->quota_removed) excuse(self->actor.world, EXCUSE_LATE_REQUEST);
     self->removing = operation.remove;
     actor_send(&self->actor, node_id, API_ALTER_CLIENT_QUOTAS, 1, &request);
 }

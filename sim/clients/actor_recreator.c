@@ -175,9 +175,14 @@ static void on_create(struct recreator *self, const struct create_topics_respons
 static void on_look_up(struct recreator *self, const struct metadata_response *in)
 {
     const struct metadata_response_metadata_response_topic *topic = in->topics.items;
-    bool current = world_is_single(self->actor.world) && !actor_troubled(&self->actor);
-    if (actor_succeeded(&self->actor, topic->error_code) &&
-        (current || !is_old_id(self, topic->topic_id)))
+    struct world *world = self->actor.world;
+    if (!actor_succeeded(&self->actor, topic->error_code)) return;
+    bool outdated = is_old_id(self, topic->topic_id);
+    if (outdated && !world_is_single(world))
+        excuse(world, EXCUSE_DELETED_TOPIC_SERVED);
+    else if (outdated && actor_troubled(&self->actor))
+        excuse(world, EXCUSE_FAILING_NODE_RESPONSE);
+    else
         begin_topic(self, topic->topic_id);
 }
 
@@ -204,11 +209,16 @@ static void on_deleted(struct recreator *self, int16_t error)
 {
     struct actor *actor = &self->actor;
     bool by_name = self->state == FETCH_BY_NAME;
-    if (error == (by_name ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : KAFKA_UNKNOWN_TOPIC_ID))
+    if (error == (by_name ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : KAFKA_UNKNOWN_TOPIC_ID)) {
         self->state = self->state == PRODUCE_BY_ID ? CREATE : self->state + 1;
-    else if (actor_succeeded(actor, error) && actor_now_ms(actor) > self->deleted_ms + LINGER_MS &&
-             calls_is_current(actor->world, self->leader))
+        return;
+    }
+    if (!actor_succeeded(actor, error)) return;
+    if (actor_now_ms(actor) > self->deleted_ms + LINGER_MS &&
+        calls_is_current(actor->world, self->leader))
         history_violation(&actor->world->history, "I17: a deleted topic is still served");
+    else
+        excuse(actor->world, EXCUSE_DELETED_TOPIC_SERVED);
 }
 
 static void on_produce(struct recreator *self, const struct produce_response *in)

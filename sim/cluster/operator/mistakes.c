@@ -695,6 +695,7 @@ void mistakes_run(struct world *world)
     pass_ms(world, 0, 500);
     faults_end(world);
     repairs_await(world);
+    if (world->mistakes.metadata_destroyed) excuse(world, EXCUSE_REUSED_EPOCH_UNCHECKED);
     if (world->features[FEATURE_TIERED_STORAGE])
         world_pass(world, AFTERMATH_US + (world->mistakes.metadata_destroyed ? CONFIRM_US : 0));
     if (world->features[FEATURE_DELETED_ORPHANS]) operator_delete_orphans(world);
