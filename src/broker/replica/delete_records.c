@@ -85,7 +85,8 @@ static enum replica_step deleted_step(struct replica_item *base)
         item->offset > log_known_start(log) ? log_delete_records(log, item->offset) : LOG_OK;
     if (result == LOG_LATER) return REPLICA_STEP_WAIT;
     if (result != LOG_OK) return replica_item_fail(base, replica_error(result));
-    const struct replica *replica = base->wait.replica;
+    struct replica *replica = base->wait.replica;
+    replica_wake_early(replica); /* The next fetch of a session must get the new start. */
     item->out->low_watermark =
         partition_low_watermark(replica->state, replica->node->image, log_known_start(log));
     return item->out->low_watermark >= item->offset ? REPLICA_STEP_DONE : REPLICA_STEP_WAIT;

@@ -125,16 +125,20 @@ bool replica_sync_pending(struct replica *replica, int64_t offset)
     return replica_stored_end(replica) < MIN(offset, log_end_assigned(log));
 }
 
+void replica_wake_early(struct replica *replica)
+{
+    list_foreach (link, &replica->waits) {
+        struct replica_wait *wait = container_of(link, struct replica_wait, link);
+        if (wait->early) wait->wake(wait, replica, 0);
+    }
+}
+
 void replica_acknowledge(struct replica *replica, int64_t offset_end)
 {
     int64_t written = log_end_written(replica->log);
     bool first_unwritten = offset_end > written && replica->acked_end <= written;
     replica->acked_end = MAX(replica->acked_end, offset_end);
-    if (!first_unwritten) return;
-    list_foreach (link, &replica->waits) {
-        struct replica_wait *wait = container_of(link, struct replica_wait, link);
-        if (wait->early) wait->wake(wait, replica, 0);
-    }
+    if (first_unwritten) replica_wake_early(replica);
 }
 
 void replica_moved(struct replica *replica)

@@ -48,7 +48,7 @@ struct replica_wait {
     struct list link;        /* On itself: waits on nothing. */
     struct replica *replica; /* NULL after replica_wait_end(), or when it has been deleted. */
     int16_t deleted_error;   /* Kafka's error code once it has been deleted; NONE before. */
-    bool early;              /* See replica_acknowledge(). Cleared by replica_wait_on(). */
+    bool early;              /* See replica_wake_early(). Cleared by replica_wait_on(). */
     /* Something moved; `events` is a set of log_event, or 0 for a change of leadership or high
      * watermark. It may take itself off, end its request, and wait anew. On deletion it is called
      * once more with LOG_EVENT_FAILED, after the wait has ended; the `replica` argument has no log
@@ -265,8 +265,12 @@ bool replica_is_restoring(struct replica *replica);
 void replica_wait_on(struct replica *replica, struct replica_wait *wait);
 void replica_wait_end(struct replica_wait *wait);
 
-/* Raise `acked_end`. Records that are not written yet have caused no event, so `early` waits are
- * woken from within this call; they must not end a request or another wait. */
+/* For a change whose response may reach the client before the log's event is delivered. Wakes the
+ * `early` waits from within this call; they must not end a request or another wait. */
+void replica_wake_early(struct replica *replica);
+
+/* Raise `acked_end`. Records that are not written yet have caused no event, so this may call
+ * replica_wake_early(). */
 void replica_acknowledge(struct replica *replica, int64_t offset_end);
 
 /* What the high watermark rests on has moved: it is computed anew, and who waits is told in the
