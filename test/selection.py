@@ -17,8 +17,9 @@ UNIT_ENVIRONMENT = ["CMOCKA_MESSAGE_OUTPUT=STDOUT", "ASAN_OPTIONS=detect_leaks=1
 INPUTS = {
     "test/project/packaging/run-interop": ("packaging/", "examples/", "Makefile", "pyproject.toml", "README.md", "docs/test/",
                                            "src/cli/testing/", "src/cli/version.h", "tools/link-flags"),
-    "test/project/package/run-interop": ("packaging/", "examples/", "Makefile", "docs/install.md", "docs/container.md", "tools/link-flags"),
-    "test/project/site/run-interop": ("docs/", "README.md", "CHANGELOG.md", "SECURITY.md", "tools/doc_site.py", "tools/site/"),
+    "test/project/package/run-interop": ("packaging/", "examples/", "Makefile", "docs/install.md", "docs/container.md",
+                                         "test/lib/debian_root.py", "tools/link-flags"),
+    "test/project/site/run-interop": ("docs/", "examples/", "README.md", "CHANGELOG.md", "SECURITY.md", "tools/doc_site.py", "tools/site/"),
     "test/sim/clang/run-interop": ("sim/", "src/io/sim/", "Makefile", "test/sim/run-interop"),
 }
 
@@ -43,8 +44,8 @@ def select(tier: str, suites: list[str], wanted: list[str]) -> dict[str, list[st
         word = word.removesuffix(".c")
         found = [name for name in suites if word in name]
         if not found:
-            short = [Path(name).name if name.endswith("_test") else Path(name).parent.name for name in suites]
-            raise ValueError(f'no {tier} suite has "{word}" in its path; nearest: {nearest(word, short)}')
+            short = [part for name in suites for part in Path(name).parts[1:] if not part.startswith("run-")]
+            raise ValueError(f'no {tier} suite has "{word}" in its path; nearest: {nearest(Path(word).name, sorted(set(short)))}')
         if not colon:
             whole = whole + found
             continue
