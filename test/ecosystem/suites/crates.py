@@ -157,7 +157,10 @@ class LibrdkafkaSuite:
         if reason := kafka.available():
             raise Unbuilt(reason)
         folder = librdkafka() / "tests"
-        must(["make", f"-j{os.cpu_count() or 1}", "build"], folder)
+        with build_lock("librdkafka-tests"):  # Only once: make would link the program again while another suite starts it.
+            if not (folder / "complete").exists():
+                must(["make", f"-j{os.cpu_count() or 1}", "build"], folder)
+                (folder / "complete").touch()
         if self.secured:
             self.environment.update(preload.environment(Path(__file__).with_name("handshake_race.c"), flags=("-lssl", "-lcrypto")))
         return folder / "test-runner", folder
