@@ -246,6 +246,23 @@ public final class Patcher {
             .insertAfter("if ($4 && $_.isEmpty()) $_ = $1.poll(java.time.Duration.ofMillis($2));");
     }
 
+    /**
+     * These tests give classic consumers a rebalance timeout of 1 s, but leave their heartbeat interval at 3 s. If the three do
+     * not join in the same generation, each rebalance ends before the old members hear of it, and the group never settles.
+     */
+    private void heartbeatWithinRebalanceTimeout() throws NotFoundException, CannotCompileException {
+        method("org.apache.kafka.clients.consumer.PlaintextConsumerPollTest", "runMultiConsumerSessionTimeoutTest").instrument(new ExprEditor() {
+            @Override
+            public void edit(MethodCall call) throws CannotCompileException {
+                if (call.getMethodName().equals("consumer")) {
+                    call.replace("{ java.util.Map config = new java.util.HashMap($1);"
+                        + " if (\"classic\".equals(config.get(\"group.protocol\"))) config.put(\"heartbeat.interval.ms\", \"100\");"
+                        + " $_ = $proceed(config); }");
+                }
+            }
+        });
+    }
+
     private void keepLogDirectories() throws NotFoundException, CannotCompileException {
         method("org.apache.kafka.common.utils.Utils", "delete", 1).insertBefore("shim.NodeFiles.beforeDelete($1);");
     }
@@ -304,6 +321,7 @@ public final class Patcher {
         patcher.closeRaceInAbortTransaction();
         patcher.closeRaceInAdminClose();
         patcher.pollAfterShareAssignment();
+        patcher.heartbeatWithinRebalanceTimeout();
         patcher.allowDeferredAssertions();
         patcher.restoreMovedHelper();
         for (String jar : List.of(arguments).subList(1, arguments.length)) {
