@@ -150,7 +150,7 @@ class LibrdkafkaSuite:
     others: bool = True  # Also run the tests that `whole` and `parts` do not name.
     nodes: int = 1
     secured: bool = False  # Connect by SASL_SSL with a client certificate.
-    fault: str = ""  # A rule of docs/faults.md.
+    fault: str = ""  # Rules of docs/faults.md, separated by semicolons.
     toolchain = "rust"  # Its source comes in a crate.
 
     def build(self):

@@ -56,7 +56,7 @@ def add_scram_users(port):
 
 @contextlib.contextmanager
 def brokers(count, security, settings, fault=""):
-    """Yields the bootstrap servers of the plaintext listeners. SASL_SSL is on port 9094 of the first node. `fault` is a rule for a single node."""
+    """Yields the bootstrap servers of the plaintext listeners. SASL_SSL is on port 9094 of the first node. `fault` has rules for a single node."""
     settings = NO_RETENTION_CHECKS | settings
     if count > 1:
         with Cluster(combined=["dohle"] * count, settings={**security, **settings}) as cluster:
@@ -72,8 +72,8 @@ def brokers(count, security, settings, fault=""):
     with contextlib.ExitStack() as stack:
         stack.push(node)
         ready = node.start()
-        if fault:
-            subprocess.run([DOHLE, "fault", "--control", json.loads(ready)["control"], "add", *fault.split()], check=True, stdout=subprocess.DEVNULL)
+        for rule in filter(None, fault.split(";")):
+            subprocess.run([DOHLE, "fault", "--control", json.loads(ready)["control"], "add", *rule.split()], check=True, stdout=subprocess.DEVNULL)
         add_scram_users(9092)
         yield "localhost:9092"
 
