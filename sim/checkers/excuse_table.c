@@ -470,6 +470,13 @@ const struct excuse_row excuse_table[EXCUSES] = {
         .reason = "An operator deletes a damaged object when a broker advises it.",
         .page = "reference/tiered-safety.md",
         .sentence = "Followers may be unable to join the ISR until you have dealt with the copy."},
+    [EXCUSE_DAMAGED_OFFSETS_GIVEN_UP] = {
+        "damaged-offsets-given-up", EXCUSE_IN_CLUSTER, EXCUSE_RARE,
+        .reason = "An operator deletes records if the leader's segment was removed and its copy "
+                  "in the store is damaged.",
+        .page = "repair/tiered-copying.md",
+        .sentence = "The follower may have the last intact copy of those records, so it keeps "
+                    "them and stays out of the ISR."},
     [EXCUSE_LAST_REMOTE_COPY_SPARED] = {
         "last-remote-copy-spared", EXCUSE_IN_CLUSTER, 12,
         .reason = "An object is not damaged once a running replica has begun its last check of "

@@ -115,16 +115,20 @@ static void note_deletions(struct world *world, const struct server *server, uin
 
 /* ---- damaged objects ------------------------------------------------------------------------- */
 
-bool remote_risks_damaged(const struct world *world, const char *key)
+bool remote_risks_damaged_segment(const struct world *world, struct uuid id)
 {
     const struct remote_risks *risks = &world->mistakes.risks;
-    struct tier_parsed_key parsed;
-    if (risks->damaged_count == 0 ||
-        !tier_format_parse_key(&world->tiered.options.format, key, &parsed))
-        return false;
     for (uint32_t i = 0; i < risks->damaged_count; i++)
-        if (uuid_equal(risks->damaged[i], parsed.segment_id)) return true;
+        if (uuid_equal(risks->damaged[i], id)) return true;
     return false;
+}
+
+bool remote_risks_damaged(const struct world *world, const char *key)
+{
+    struct tier_parsed_key parsed;
+    return world->mistakes.risks.damaged_count > 0 &&
+           tier_format_parse_key(&world->tiered.options.format, key, &parsed) &&
+           remote_risks_damaged_segment(world, parsed.segment_id);
 }
 
 /* Whether a replica, which may be down now, has begun its last check of the copy. */

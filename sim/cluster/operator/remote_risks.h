@@ -45,5 +45,8 @@ void remote_risks_tick(struct world *world);
  * record outlives the restore. */
 bool remote_risks_deleting(const struct world *world, const char *key);
 
+/* Whether an object of the remote segment with this id was damaged. */
+bool remote_risks_damaged_segment(const struct world *world, struct uuid id);
+
 /* Whether the object with this key belongs to a segment that was damaged. */
 bool remote_risks_damaged(const struct world *world, const char *key);

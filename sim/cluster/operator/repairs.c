@@ -536,6 +536,39 @@ static bool delete_any_damaged_copy(struct world *world)
     return false;
 }
 
+/* The leader's segment was removed, and its copy in the store is damaged. Followers that still have
+ * the records keep them, and stay out of the ISR. */
+static bool give_up_damaged_offsets(struct world *world, const struct server *server)
+{
+    for (uint32_t i = 0; world->features[FEATURE_REMOVED_SEGMENTS] && i < MISTAKES_TOPICS; i++) {
+        struct uuid id = world->history.topics[mistakes_topic(i)].id;
+        const struct replica *replica = operator_replica(server, id, 0);
+        if (replica == NULL || replica->log == NULL || replica->node->tier == NULL ||
+            !replica_leads(replica))
+            continue;
+        const struct image_partition *state = replica_metadata(replica);
+        if (state->counts[IMAGE_ISR] == state->counts[IMAGE_REPLICAS]) continue;
+        const struct tier_partition *p = tier_partition_find(replica->node->tier, id, 0);
+        for (uint32_t k = 0; p != NULL && k < remote_index_count(&p->index); k++) {
+            const struct remote_segment *copy = remote_index_at(&p->index, k);
+            if (!remote_risks_damaged_segment(world, copy->id) ||
+                copy->offset_end <= log_start(replica->log) ||
+                copy->offset_end > log_local_start(replica->log))
+                continue;
+            delete_records(world, server, i, copy->offset_end);
+            return excuse(world, EXCUSE_DAMAGED_OFFSETS_GIVEN_UP);
+        }
+    }
+    return false;
+}
+
+static bool give_up_any_damaged_offsets(struct world *world)
+{
+    for (uint32_t i = world->first_broker; i < world->server_count; i++)
+        if (give_up_damaged_offsets(world, &world->servers[i])) return true;
+    return false;
+}
+
 static bool follow_advice(struct world *world)
 {
     if (act_on_any_partition(world, lower_min_insync_if_advised)) return true;
@@ -618,7 +651,7 @@ static bool repair_next(struct world *world, bool waited, bool nodes_ready)
            (nodes_ready && (repairs_offline_partition(world) || follow_advice(world) ||
                             mistakes_restore_tiering(world) ||
                             act_on_any_partition(world, accept_corrupt_range_of_leader) ||
-                            delete_any_damaged_copy(world)));
+                            delete_any_damaged_copy(world) || give_up_any_damaged_offsets(world)));
 }
 
 void repairs_await(struct world *world)
