@@ -472,8 +472,8 @@ const struct excuse_row excuse_table[EXCUSES] = {
         .sentence = "Followers may be unable to join the ISR until you have dealt with the copy."},
     [EXCUSE_DAMAGED_OFFSETS_GIVEN_UP] = {
         "damaged-offsets-given-up", EXCUSE_IN_CLUSTER, EXCUSE_RARE,
-        .reason = "An operator deletes records if the leader's segment was removed and its copy "
-                  "in the store is damaged.",
+        .reason = "An operator deletes records if followers wait for a damaged copy in the store "
+                  "that the leader cannot replace.",
         .page = "repair/tiered-copying.md",
         .sentence = "The follower may have the last intact copy of those records, so it keeps "
                     "them and stays out of the ISR."},

@@ -536,11 +536,22 @@ static bool delete_any_damaged_copy(struct world *world)
     return false;
 }
 
-/* The leader's segment was removed, and its copy in the store is damaged. Followers that still have
- * the records keep them, and stay out of the ISR. */
+/* Whether a damaged copy can keep followers out of the ISR, because the leader cannot replace it:
+ * its own segment was removed, or it has logged that it cannot compare the two. */
+static bool is_irreplaceable(const struct world *world,
+                             const struct replica *leader,
+                             const struct tier_partition *p,
+                             const struct remote_segment *copy)
+{
+    if (copy->offset_end <= log_local_start(leader->log))
+        return world->features[FEATURE_REMOVED_SEGMENTS];
+    return tier_match_problem(p) != NULL && copy->offset_first <= p->match_logged_base &&
+           p->match_logged_base < copy->offset_end;
+}
+
 static bool give_up_damaged_offsets(struct world *world, const struct server *server)
 {
-    for (uint32_t i = 0; world->features[FEATURE_REMOVED_SEGMENTS] && i < MISTAKES_TOPICS; i++) {
+    for (uint32_t i = 0; world->mistakes.risks.damaged_count > 0 && i < MISTAKES_TOPICS; i++) {
         struct uuid id = world->history.topics[mistakes_topic(i)].id;
         const struct replica *replica = operator_replica(server, id, 0);
         if (replica == NULL || replica->log == NULL || replica->node->tier == NULL ||
@@ -553,7 +564,7 @@ static bool give_up_damaged_offsets(struct world *world, const struct server *se
             const struct remote_segment *copy = remote_index_at(&p->index, k);
             if (!remote_risks_damaged_segment(world, copy->id) ||
                 copy->offset_end <= log_start(replica->log) ||
-                copy->offset_end > log_local_start(replica->log))
+                !is_irreplaceable(world, replica, p, copy))
                 continue;
             delete_records(world, server, i, copy->offset_end);
             return excuse(world, EXCUSE_DAMAGED_OFFSETS_GIVEN_UP);
