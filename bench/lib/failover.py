@@ -27,7 +27,7 @@ import sasl
 import sections
 import topic_client
 from certificates import Authority
-from dohle import ROOT, until
+from dohle import ROOT, build_lock, until
 from kmsg import Connection
 from namespaces import CLIENTS, Namespaces
 from nodes import JVM, SMALL, Cluster, Member, wait_for, write_properties
@@ -297,7 +297,8 @@ def main(words: list[str]) -> int:
         parser.error("network namespaces need root")
     if reason := kafka.available():
         parser.error(f"Apache Kafka is not available ({reason})")
-    prepare()
+    with build_lock("bench-failover"):  # Several commands may run side by side.
+        prepare()
     print("Seconds without a write / without a commit")
     section = sections.Section("failover", ["Event", "Server", *COLUMNS], options.publish)
     with guard.Guard():
