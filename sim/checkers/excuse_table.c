@@ -474,7 +474,7 @@ const struct excuse_row excuse_table[EXCUSES] = {
         "damaged-offsets-given-up", EXCUSE_IN_CLUSTER, EXCUSE_RARE,
         .reason = "An operator deletes records if followers wait for a damaged copy in the store "
                   "that the leader cannot replace.",
-        .page = "repair/tiered-copying.md",
+        .page = "reference/tiered-safety.md",
         .sentence = "The follower may have the last intact copy of those records, so it keeps "
                     "them and stays out of the ISR."},
     [EXCUSE_LAST_REMOTE_COPY_SPARED] = {
