@@ -206,7 +206,8 @@ static inline void rig_check(struct cluster_rig *rig)
     image_free(copy);
 }
 
-/* A controller that is active on a fresh log with this metadata.version. */
+/* A controller that is active on a fresh log with this metadata.version. Overwrites all of `rig`.
+ */
 static inline void rig_start_with(struct cluster_rig *rig,
                                   int16_t metadata_version,
                                   bool elr,
@@ -227,6 +228,7 @@ static inline void rig_start_with(struct cluster_rig *rig,
         .seed = 5,
         .static_config = static_config,
     };
+    memset(rig, 0, sizeof(*rig));
     rig_mem_init(&rig->heap);
     arena_init(&rig->arena, &rig->heap.mem, 0);
     rig->follower = image_new(&rig->heap.mem, 11);

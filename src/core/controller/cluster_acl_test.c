@@ -247,12 +247,15 @@ static void test_indexes_find_what_reading_all_finds(void **state)
     (void)state;
     struct cluster_rig rig;
     char wanted[32];
-    uint32_t deleted = 0;
+    /* Not the rig's step, whose first number only counts the steps. */
+    struct step dice = {
+        .random = {1, 99}
+    };
+    uint32_t deleted_by_type[4] = {0};
     rig_start_with(&rig, 0, false, authorizer);
     for (uint32_t i = 0; i < 3000; i++) {
         bool deletes = i % 6 == 5;
-        struct delete_acls_request_delete_acls_filter filter =
-            random_filter(rig_step(&rig), deletes);
+        struct delete_acls_request_delete_acls_filter filter = random_filter(&dice, deletes);
         uint32_t count = count_by_reading_all(cluster_image(rig.cluster), &filter);
         struct create_acls_request_acl_creation entry = {
             .resource_type = filter.resource_type_filter,
@@ -266,12 +269,13 @@ static void test_indexes_find_what_reading_all_finds(void **state)
         if (deletes) {
             (void)snprintf(wanted, sizeof(wanted), "%u: 0/%u", count, count);
             assert_string_equal(erase(&rig, &filter, 1), wanted);
-            deleted += count;
+            deleted_by_type[filter.resource_type_filter] += count;
         } else {
             assert_string_equal(create(&rig, &entry, 1), count == 0 ? "1: 0" : "0: 0");
         }
     }
-    assert_true(deleted > 500);
+    for (uint32_t type = ANY; type < ARRAY_SIZE(deleted_by_type); type++)
+        assert_true(deleted_by_type[type] > 100);
     rig_stop(&rig);
 }
 

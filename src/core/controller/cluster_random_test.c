@@ -375,8 +375,8 @@ static void run(uint64_t seed, bool elr, uint32_t *done)
 {
     struct life *life = calloc(1, sizeof(*life));
     life->elr = elr;
-    life->rig.random = seed * 1000;
     rig_start(&life->rig, 33, elr);
+    life->rig.random += seed * 1000;
     arena_init(&life->dice_arena, &life->rig.heap.mem, 0);
     step_begin(&life->dice, &life->dice_arena, 0, 0);
     life->dice.random[0] = seed;

@@ -18,11 +18,9 @@ static void test_bootstrap(void **state)
                                   "feature group.version=1; EndTransactionRecord");
     rig_check(&rig);
     rig_stop(&rig);
-    memset(&rig, 0, sizeof(rig));
     rig_start(&rig, 12, false);
     assert_string_equal(rig.text, "feature metadata.version=12");
     rig_stop(&rig);
-    memset(&rig, 0, sizeof(rig));
     rig_start(&rig, 0, true);
     assert_string_equal(rig.text,
                         "BeginTransactionRecord; feature metadata.version=33; "
