@@ -88,9 +88,10 @@ static void back_up_through_deposed_leader(struct drill *drill)
     promise_check(drill, &promise, (struct promise_copy){PROMISE_CONSISTENT, standby, ""});
 }
 
-/* Holds a backup between its check of the leaders and its last ListOffsets requests. */
+/* Holds a command at its first request for `held_api` that follows one for `earlier_api`. */
 static struct {
-    enum { STALL_AWAITS_GROUPS, STALL_AWAITS_OFFSETS, STALL_HOLDS, STALL_ENDED } state;
+    enum { STALL_AWAITS_EARLIER, STALL_AWAITS_HELD, STALL_HOLDS, STALL_ENDED } state;
+    int earlier_api, held_api;
     ssize_t (*send)(void *context, int number, struct view bytes);
 } stall;
 
@@ -98,12 +99,22 @@ static ssize_t send_with_stall(void *context, int number, struct view bytes)
 {
     struct shell *shell = context;
     int api = bytes.size >= 6 ? load_be16(bytes.data + 4) : -1;
-    if (stall.state == STALL_AWAITS_GROUPS && api == API_LIST_GROUPS)
-        stall.state = STALL_AWAITS_OFFSETS;
-    if (stall.state == STALL_AWAITS_OFFSETS && api == API_LIST_OFFSETS) stall.state = STALL_HOLDS;
+    if (stall.state == STALL_AWAITS_EARLIER && api == stall.earlier_api)
+        stall.state = STALL_AWAITS_HELD;
+    if (stall.state == STALL_AWAITS_HELD && api == stall.held_api) stall.state = STALL_HOLDS;
     while (stall.state == STALL_HOLDS)
         (void)fiber_turn(&shell->fiber, shell->io, io_now_ms(shell->io) + 10);
     return stall.send(context, number, bytes);
+}
+
+static void stall_next_command(struct drill *drill, int earlier_api, int held_api)
+{
+    struct shell *shell = &drill->shells[DRILL_BACKGROUND];
+    stall.state = STALL_AWAITS_EARLIER;
+    stall.earlier_api = earlier_api;
+    stall.held_api = held_api;
+    stall.send = shell->transport.send;
+    shell->transport.send = send_with_stall;
 }
 
 /* Whether a transaction with a number above `after` has committed in both partitions. */
@@ -134,9 +145,7 @@ static void depose_leader_during_backup(struct drill *drill)
     script_await_convergence(drill, prod);
 
     struct promise promise = promise_begin(drill, prod);
-    stall.state = STALL_AWAITS_GROUPS;
-    stall.send = shell->transport.send;
-    shell->transport.send = send_with_stall;
+    stall_next_command(drill, API_LIST_GROUPS, API_LIST_OFFSETS); /* It has checked the leaders. */
     (void)script_spawn(drill, "backup create /backups/prod --timeout 60 -b %s",
                        sim_node_host(world->servers[world->metadata.leader - 1].base.machine));
     while (stall.state != STALL_HOLDS)
@@ -174,8 +183,8 @@ static void set_links_to_others(struct drill *drill, const struct server *kept, 
             sim_link(drill->shells[DRILL_BACKGROUND].machine, world->servers[i].base.machine, up);
 }
 
-/* The command is on the deposed leader's side of the partition, and needs no other broker. */
-static void promote_beside_deposed_leader(struct drill *drill)
+/* Returns the node that leads all that is mirrored. It is not the active controller. */
+static struct server *mirror_from_one_leader(struct drill *drill)
 {
     struct site *prod = &drill->sites[DRILL_PROD];
     struct site *standby = &drill->sites[DRILL_STANDBY];
@@ -192,6 +201,15 @@ static void promote_beside_deposed_leader(struct drill *drill)
             "cluster rebalance --throttle 0 --topic orders --partition %d --to %d,%d,%d -b %s",
             index, deposed->id, deposed->id % 3 + 1, (deposed->id + 1) % 3 + 1, prod->bootstrap);
     (void)script_run(drill, NULL, MIRROR_ONCE, prod->bootstrap, standby->bootstrap);
+    return deposed;
+}
+
+/* The command is on the deposed leader's side of the partition, and needs no other broker. */
+static void promote_beside_deposed_leader(struct drill *drill)
+{
+    struct site *prod = &drill->sites[DRILL_PROD];
+    struct site *standby = &drill->sites[DRILL_STANDBY];
+    struct server *deposed = mirror_from_one_leader(drill);
     if (depose_leader(drill, 15000) != deposed) script_abort(drill, "another node was the leader");
     set_links_to_others(drill, deposed, false);
     struct promise promise = promise_begin(drill, prod);
@@ -202,6 +220,27 @@ static void promote_beside_deposed_leader(struct drill *drill)
     set_links_to_others(drill, deposed, true);
     expect_success(drill, shell);
     promise_check(drill, &promise, (struct promise_copy){PROMISE_CONSISTENT, standby, ""});
+}
+
+/* The deposed leader's logs do not grow, although the source's do. */
+static void depose_leader_during_promotion(struct drill *drill)
+{
+    struct server *deposed = mirror_from_one_leader(drill);
+    stall_next_command(drill, API_LIST_OFFSETS, API_INCREMENTAL_ALTER_CONFIGS); /* It has copied. */
+    struct shell *shell =
+        script_spawn(drill, "mirror promote --yes --skip groups --timeout 10 --from %s -b %s",
+                     sim_node_host(deposed->base.machine), drill->sites[DRILL_STANDBY].bootstrap);
+    while (stall.state != STALL_HOLDS)
+        script_pause(drill);
+    if (depose_leader(drill, 20000) != deposed) script_abort(drill, "another node was the leader");
+    set_links_to_others(drill, deposed, false);
+    stall.state = STALL_ENDED;
+    caller_sleep(&drill->admin, 20000);
+    set_links_to_others(drill, deposed, true);
+    script_join(drill, shell);
+    if (shell->exit_code == CLI_OK ||
+        strstr(shell->output, "the source still gets records") == NULL)
+        script_abort(drill, "the promotion has missed a record: %s", shell->output);
 }
 
 /* Makes the node that follows the active controller by `distance` the group's coordinator. */
@@ -288,6 +327,11 @@ static void a_promotion_distrusts_the_only_broker_in_reach(void **state)
     run_without_faults(promote_beside_deposed_leader);
 }
 
+static void a_promotion_notices_the_records_of_a_new_leader(void **state)
+{
+    run_without_faults(depose_leader_during_promotion);
+}
+
 static void a_mirror_waits_for_a_moving_coordinator(void **state)
 {
     run_without_faults(mirror_between_coordinators);
@@ -303,6 +347,7 @@ int main(void)
         cmocka_unit_test(a_backup_notices_a_leader_change_before_its_point),
         cmocka_unit_test(a_mirror_distrusts_a_deposed_leader),
         cmocka_unit_test(a_promotion_distrusts_the_only_broker_in_reach),
+        cmocka_unit_test(a_promotion_notices_the_records_of_a_new_leader),
         cmocka_unit_test(a_mirror_waits_for_a_moving_coordinator),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

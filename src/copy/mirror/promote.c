@@ -8,7 +8,8 @@
 
 #include "copy/cluster/freshness.h"
 
-#define QUIET_MS 1000
+#define QUIET_MS    1000
+#define ACCEPT_LOSS "accept a loss with --without-source"
 
 /* Sets each row's `stable` and then its `end`. */
 static struct offset_rows list_ends(struct brokers *brokers, const struct backup_state *state)
@@ -34,10 +35,13 @@ static bool has_new_partitions(const struct mirror *mirror)
     return false;
 }
 
-static enum copy_result check_source_ends(void *context)
+/* The logs of a leader that is cut off do not grow, so the leaders are confirmed first. `advice` is
+ * that of freshness_confirm(). */
+static enum copy_result check_source_ends(struct mirror *mirror, const char *advice)
 {
-    struct mirror *mirror = context;
     enum copy_result result = mirror_renew_source(mirror);
+    if (result == COPY_OK)
+        result = mirror_of_source(mirror, freshness_confirm(&mirror->from, advice));
     if (result != COPY_OK) return result;
     if (has_new_partitions(mirror)) return COPY_FAILED;
     struct offset_rows rows = list_ends(&mirror->from, &mirror->copy);
@@ -60,6 +64,16 @@ static enum copy_result check_source_ends(void *context)
         if (row->end != end || row->stable != end) result = COPY_FAILED;
     }
     return result;
+}
+
+static enum copy_result check_source_before(void *context)
+{
+    return check_source_ends(context, ACCEPT_LOSS);
+}
+
+static enum copy_result check_source_after(void *context)
+{
+    return check_source_ends(context, "accept a possible loss");
 }
 
 static enum copy_result survey(void *context)
@@ -101,8 +115,7 @@ static enum copy_result catch_up(void *context)
     enum copy_result result = mirror_survey(mirror);
     if (result == COPY_OK && postpone_offline(mirror)) result = mirror_survey(mirror);
     if (result == COPY_OK)
-        result = mirror_of_source(
-            mirror, freshness_confirm(&mirror->from, "accept a loss with --without-source"));
+        result = mirror_of_source(mirror, freshness_confirm(&mirror->from, ACCEPT_LOSS));
     if (result == COPY_OK) result = mirror_sync(mirror);
     if (result == COPY_OK) result = mirror_follow_log_starts(mirror);
     return result == COPY_OK ? mirror_find_complete(mirror) : result;
@@ -206,14 +219,14 @@ static int copy_the_rest(struct promotion *promotion)
     if (has_copied && is_ready(mirror)) {
         choose(promotion);
         if (copy_sleep(mirror->job, mirror->listed_ms + QUIET_MS - copy_now_ms(mirror->job)) &&
-            brokers_retry(&mirror->to, check_source_ends, mirror))
+            brokers_retry(&mirror->to, check_source_before, mirror))
             return JOB_OK;
         remedy = "stop the source's producers";
     }
-    return copy_fail(
-        mirror->job, "%s; %s and repeat the command, or accept a loss with --without-source",
-        promotion->topic_count == 0 ? "nothing was promoted" : "the promotion is not complete",
-        remedy);
+    return copy_fail(mirror->job, "%s; %s and repeat the command, or " ACCEPT_LOSS,
+                     promotion->topic_count == 0 ? "nothing was promoted"
+                                                 : "the promotion is not complete",
+                     remedy);
 }
 
 static enum copy_result fence(void *context)
@@ -309,7 +322,7 @@ static int promote_selected(struct promotion *promotion)
             copy_warn(job, "topic \"%.*s\" was not promoted", BACKUP_TEXT(topic->name));
         return copy_fail(job, "the promotion is not complete; the same command continues it");
     }
-    if (job->options.from == NULL || brokers_retry(&mirror->to, check_source_ends, mirror))
+    if (job->options.from == NULL || brokers_retry(&mirror->to, check_source_after, mirror))
         return JOB_OK;
     return copy_fail(
         job, "the topics are writable, but may lack what the source got during the promotion");
