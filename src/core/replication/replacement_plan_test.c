@@ -110,6 +110,7 @@ static bool nth_facts(uint32_t number, struct replacement_facts *out)
     out->causes = take_digit(&number, CAUSE_INCOMPLETE_LEADER * 2);
     out->mark = take_digit(&number, MARK_UNSUPPORTED + 1);
     out->leader = take_digit(&number, LEADER_IS_SERVING + 1);
+    out->peers = take_digit(&number, PEERS_UNFIT + 1);
     out->room = take_digit(&number, 2) ? AWAITS_DISK_SPACE : AWAITS_NOTHING;
     bool *const flags[] = {&out->in_isr,    &out->in_elr,   &out->isr_needs_it,
                            &out->backs_off, &out->log_busy, &out->is_partial};
@@ -131,6 +132,7 @@ static void no_log_is_given_up_while_it_is_needed_or_electable(void **state)
             assert_true(!facts.isr_needs_it && facts.room == AWAITS_NOTHING);
         if (facts.in_elr) assert_true(facts.causes & CAUSES_OF_DAMAGE);
         if (plan.state == REPLACEMENT_RESIGNING) continue;
+        assert_int_equal(facts.peers, PEERS_READY);
         assert_true(facts.leader == LEADER_IS_SERVING && !facts.in_isr && facts.mark != MARK_NONE);
         if (plan.state == REPLACEMENT_EMPTYING)
             assert_true(facts.mark == MARK_LOST ||
