@@ -4,7 +4,7 @@ import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from dohle import ROOT, check_dohle, free_port
+from dohle import ROOT, check_dohle, free_port, until
 from kmsg import Connection
 
 sys.path += [str(ROOT / "test/project/container"), str(ROOT / "test/node/fault_injection")]
@@ -40,6 +40,12 @@ def partitions(port):
 def shapes(port):
     """The partition count and the replication factor of each topic."""
     return {name: (len(found), len(found[0]["ReplicaNodes"])) for name, found in partitions(port).items()}
+
+
+def await_in_sync(ports):
+    """Otherwise, the next node to stop could be the only member of an ISR."""
+    until(lambda: all(len(partition["IsrNodes"]) == len(partition["ReplicaNodes"])
+                      for port in ports for found in partitions(port).values() for partition in found))
 
 
 def values(port, topic="prices"):

@@ -11,7 +11,8 @@ from ipv6 import has_ipv6
 from kmsg import Connection
 from nodes import Cluster
 from starts import (
-    FILE, PRICES, SHAPES, Container, Server, ask_to_create, containers, race_a_test_cluster, race_containers, shapes, values, write)
+    FILE, PRICES, SHAPES, Container, Server, ask_to_create, await_in_sync, containers, race_a_test_cluster, race_containers, shapes, values,
+    write)
 
 ALONE = {name: (partitions, 1) for name, (partitions, _) in SHAPES.items()}
 SECURED = """\
@@ -92,6 +93,7 @@ def test_restarts_do_not_wait_for_a_broker_that_is_down(tmp_path):
             node.process.terminate()
             assert node.exit_code() == 0
             node.start().await_line()
+            await_in_sync(ports)
         nodes[2].process.terminate()
         assert nodes[2].exit_code() == 0
         write(tmp_path, FILE + "  added: {partitions: 2, replicas: 3}\n")
