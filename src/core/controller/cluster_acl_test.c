@@ -275,7 +275,7 @@ static void test_indexes_find_what_reading_all_finds(void **state)
         }
     }
     for (uint32_t type = ANY; type < ARRAY_SIZE(deleted_by_type); type++)
-        assert_true(deleted_by_type[type] > 100);
+        assert_true(deleted_by_type[type] > 200);
     rig_stop(&rig);
 }
 
