@@ -241,6 +241,14 @@ static void depose_leader_during_promotion(struct drill *drill)
     if (shell->exit_code == CLI_OK ||
         strstr(shell->output, "the source still gets records") == NULL)
         script_abort(drill, "the promotion has missed a record: %s", shell->output);
+    if (strstr(shell->output, "`dohle mirror demote --set-aside`") == NULL)
+        script_abort(drill, "the promotion names no remedy: %s", shell->output);
+    script_await_convergence(drill, &drill->sites[DRILL_PROD]);
+    const char *output =
+        script_run(drill, NULL, "mirror demote --yes --set-aside /backups/missed --from %s -b %s",
+                   drill->sites[DRILL_STANDBY].bootstrap, drill->sites[DRILL_PROD].bootstrap);
+    if (strstr(output, "set aside and verified") == NULL)
+        script_abort(drill, "the missed record was not saved: %s", output);
 }
 
 /* Makes the node that follows the active controller by `distance` the group's coordinator. */

@@ -324,8 +324,12 @@ static int promote_selected(struct promotion *promotion)
     }
     if (job->options.from == NULL || brokers_retry(&mirror->to, check_source_after, mirror))
         return JOB_OK;
-    return copy_fail(
+    (void)copy_fail(
         job, "the topics are writable, but may lack what the source got during the promotion");
+    copy_hint(
+        job,
+        "to save those records, stop the source's applications, and demote the source with `dohle mirror demote --set-aside`");
+    return JOB_FAILED;
 }
 
 int promote_execute(struct promotion *promotion)
