@@ -18,7 +18,7 @@ static uint32_t invalid_size(const uint8_t *at, uint32_t left)
 
 struct view utf8_repair(struct arena *arena, struct view text, uint32_t max_bytes)
 {
-    if (utf8_is_valid(text)) return text;
+    if (text.size <= max_bytes && utf8_is_valid(text)) return text;
     size_t capacity = MIN((size_t)text.size * (sizeof(REPLACEMENT) - 1), (size_t)max_bytes);
     uint8_t *out = arena_take(arena, capacity);
     if (out == NULL) return VIEW_EMPTY;

@@ -4,8 +4,8 @@
 #include "base/arena.h"
 #include "base/view.h"
 
-/* Returns `text` itself if it is null or valid. Otherwise returns a copy in `arena` in which U+FFFD
- * replaces each invalid sequence, as in Java's String constructor. The copy ends before the first
- * character that exceeds `max_bytes`. Out of memory: returns an empty view, and the arena has
- * failed. */
+/* Returns `text` itself if it is null, or valid and at most `max_bytes` long. Otherwise returns a
+ * copy in `arena` in which U+FFFD replaces each invalid sequence, as in Java's String constructor.
+ * The copy ends before the first character that exceeds `max_bytes`. Out of memory: returns an
+ * empty view, and the arena has failed. */
 MUST_USE struct view utf8_repair(struct arena *arena, struct view text, uint32_t max_bytes);
