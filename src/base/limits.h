@@ -15,9 +15,11 @@
 #define WIRE_MEMORY_FACTOR 16u
 #define WIRE_MEMORY_FLOOR  4096u
 
-/* What Kafka 4.4's readers refuse beyond: elements of one array, tagged fields of one struct. */
-#define WIRE_ARRAY_MAX 1000000
-#define WIRE_TAGS_MAX  10000u
+/* What Kafka 4.4's readers refuse beyond: bytes of one string, also in flexible versions, elements
+ * of one array, tagged fields of one struct. */
+#define WIRE_STRING_MAX 32767u
+#define WIRE_ARRAY_MAX  1000000
+#define WIRE_TAGS_MAX   10000u
 
 /* A topic's name: Kafka's own limit, so that "topic-partition.uuid-delete" fits a file name. */
 #define TOPIC_NAME_MAX 249u

@@ -79,14 +79,14 @@ static const struct wire_message *header_of(const struct frame_kind *kind)
 
 /* ---- encoding -------------------------------------------------------------------------------- */
 
-/* Append one message; false when there is no memory. */
+/* Append one message; false when there is no memory or it cannot be encoded. */
 static bool put_message(struct out *out,
                         const struct wire_form *form,
                         const void *value,
                         struct arena *arena)
 {
     size_t size = wire_size(form, value);
-    uint8_t *bytes = arena_get(arena, size + 1);
+    uint8_t *bytes = size != WIRE_UNENCODABLE ? arena_get(arena, size + 1) : NULL;
     if (bytes == NULL) return false;
     size_t written = wire_encode(form, value, bytes, NULL, 0, NULL);
     assert(written == size);
@@ -148,6 +148,7 @@ struct view frame_encode_external(const struct frame_kind *kind,
     const struct wire_form *form = wire_form(kind->message, kind->version);
     struct wire_external external = {0};
     size_t whole = out.size_bytes + wire_size_external(form, body, &external);
+    done = done && whole <= INT32_MAX;
     size_t size = whole - external.bytes;
     *gaps = (struct frame_gaps){0};
     if (external.count > 0) {

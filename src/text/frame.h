@@ -25,7 +25,7 @@ struct frame_kind {
 struct frame_kind frame_kind_of(const struct wire_message *message, int16_t version);
 
 /* The sample instance (see wire_sample) with all that stands before it, in the arena. The null
- * view: the arena is exhausted. */
+ * view: the arena is exhausted, or a size is WIRE_UNENCODABLE. */
 MUST_USE struct view frame_sample(const struct frame_kind *kind, struct arena *arena);
 
 /* The frame of a message whose header values are given: the request's key and version are set from

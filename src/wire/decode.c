@@ -88,7 +88,7 @@ __attribute__((noinline)) const uint8_t *wire_read_bytes(struct wire_decoder *d,
         *slot = VIEW_NULL;
         return wire_read_rest(d, at, op);
     }
-    if ((op->code == WIRE_OP_STRING && length > INT16_MAX) ||
+    if ((op->code == WIRE_OP_STRING && length > (int32_t)WIRE_STRING_MAX) ||
         (size_t)length > (size_t)(d->end - at))
         return wire_read_fault(d, start, READER_LENGTH);
     *slot = view_of(at, (uint32_t)length);

@@ -16,18 +16,19 @@ size_t wire_extra_ops(const struct wire_form *form, const uint8_t *in, struct wi
     return extra;
 }
 
-size_t wire_size(const struct wire_form *form, const void *in)
-{
-    struct wire_external ignored = {0};
-    return form->size_min + wire_extra_form(form, in, &ignored);
-}
-
 size_t wire_size_external(const struct wire_form *form,
                           const void *in,
                           struct wire_external *external)
 {
     *external = (struct wire_external){0};
-    return form->size_min + wire_extra_form(form, in, external);
+    size_t size = form->size_min + wire_extra_form(form, in, external);
+    return size <= INT32_MAX ? size : WIRE_UNENCODABLE;
+}
+
+size_t wire_size(const struct wire_form *form, const void *in)
+{
+    struct wire_external ignored;
+    return wire_size_external(form, in, &ignored);
 }
 
 /* The elements at their smallest, and what the count takes beyond its first byte. */
@@ -161,6 +162,7 @@ static uint8_t *write_uvarint(uint8_t *at, uint32_t v)
 /* A length or count; -1 for null. */
 uint8_t *wire_write_length(uint8_t *at, const struct wire_op *op, int32_t length)
 {
+    assert(op->code != WIRE_OP_STRING || length <= (int32_t)WIRE_STRING_MAX);
     if (op->flags & WIRE_OP_COMPACT) return write_uvarint(at, (uint32_t)length + 1);
     if (op->code == WIRE_OP_STRING) {
         store_be16(at, (uint16_t)length);

@@ -111,7 +111,12 @@ void wire_defaults(const struct wire_message *message, void *out);
 /* The same for one array item or nested struct, by its generated `wire_x_shape`. */
 void wire_struct_defaults(const struct wire_struct *shape, void *out);
 
-/* Exact size of the encoded message, external bytes included. */
+/* The size of a message that has a string of more than 32,767 bytes, or that has more than
+ * INT32_MAX bytes in all. No allocation of this size succeeds, and adding a header cannot wrap it.
+ */
+#define WIRE_UNENCODABLE (SIZE_MAX / 4)
+
+/* Exact size of the encoded message, external bytes included, or WIRE_UNENCODABLE. */
 size_t wire_size(const struct wire_form *form, const void *in);
 
 /* The same; `external` tells what of it is external: how many bytes in how many values. */
@@ -131,8 +136,8 @@ struct wire_gap {
 };
 
 /* Encode into `out`, which holds wire_size() minus the external bytes. Gaps, in order, go to
- * `gaps`; more than `gap_limit` of them is a bug (assert). Returns the number of own bytes written.
- */
+ * `gaps`; more than `gap_limit` of them is a bug (assert), as is a size of WIRE_UNENCODABLE.
+ * Returns the number of own bytes written. */
 size_t wire_encode(const struct wire_form *form,
                    const void *in,
                    uint8_t *out,

@@ -10,11 +10,15 @@
 
 #include "gen/broker_heartbeat_request.h"
 #include "gen/fetch_response.h"
+#include "gen/find_coordinator_response.h"
 #include "gen/heartbeat_request.h"
 #include "gen/heartbeat_response.h"
+#include "gen/list_groups_request.h"
 #include "gen/request_header.h"
+#include "gen/sync_group_response.h"
 #include "sys/memory.h"
 #include "wire/form.h"
+#include "wire/repair.h"
 
 struct rig {
     struct mem mem;
@@ -412,6 +416,67 @@ static void test_gaps(void **state)
     rig_close(&rig);
 }
 
+static struct view long_text(struct rig *rig, uint32_t size_bytes)
+{
+    uint8_t *text = arena_take(&rig->arena, size_bytes);
+    memset(text, 'x', size_bytes);
+    return view_of(text, size_bytes);
+}
+
+/* Also in flexible versions, whose lengths would not wrap, but which no reader accepts. */
+static void test_long_strings_cannot_be_encoded(void **state)
+{
+    struct rig rig;
+    rig_open(&rig);
+    struct view longest = long_text(&rig, INT16_MAX), longer = long_text(&rig, INT16_MAX + 1);
+    struct heartbeat_request beat;
+    wire_defaults(&wire_heartbeat_request, &beat);
+    for (int16_t version = 0; version <= wire_heartbeat_request.version_max; version++) {
+        const struct wire_form *form = wire_form(&wire_heartbeat_request, version);
+        beat.member_id = longest;
+        check_round(&rig, form, &beat);
+        beat.member_id = longer;
+        assert_int_equal(wire_size(form, &beat), WIRE_UNENCODABLE);
+    }
+
+    struct list_groups_request list;
+    wire_defaults(&wire_list_groups_request, &list);
+    list.states_filter.items = (struct view[]){VIEW("Stable"), longer};
+    list.states_filter.count = 2;
+    assert_int_equal(wire_size(wire_form(&wire_list_groups_request, 4), &list), WIRE_UNENCODABLE);
+
+    struct sync_group_response sync;
+    wire_defaults(&wire_sync_group_response, &sync);
+    sync.assignment = longer; /* Bytes have a length of 32 bits. */
+    check_round(&rig, wire_form(&wire_sync_group_response, 0), &sync);
+    sync.assignment.size = INT32_MAX;
+    assert_int_equal(wire_size(wire_form(&wire_sync_group_response, 0), &sync), WIRE_UNENCODABLE);
+    rig_close(&rig);
+}
+
+static void test_long_strings_of_a_response_are_cut(void **state)
+{
+    struct rig rig;
+    rig_open(&rig);
+    const struct wire_form *form = wire_form(&wire_find_coordinator_response, 4);
+    struct find_coordinator_response_coordinator item;
+    struct find_coordinator_response response;
+    wire_struct_defaults(&wire_find_coordinator_response_coordinator_shape, &item);
+    wire_defaults(&wire_find_coordinator_response, &response);
+    response.coordinators.items = &item;
+    response.coordinators.count = 1;
+    item.key = VIEW("\xff");
+    assert_ptr_equal(wire_repair_lengths(form, &response, &rig.arena), &response);
+
+    item.error_message = long_text(&rig, 40000);
+    const struct find_coordinator_response *cut = wire_repair_lengths(form, &response, &rig.arena);
+    assert_int_equal(item.error_message.size, 40000);
+    assert_int_equal(cut->coordinators.items[0].error_message.size, INT16_MAX);
+    assert_true(view_is(cut->coordinators.items[0].key, "\xff"));
+    check_round(&rig, form, cut);
+    rig_close(&rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -423,6 +488,8 @@ int main(void)
         cmocka_unit_test(test_w12_memory_budget),
         cmocka_unit_test(test_unsupported),
         cmocka_unit_test(test_gaps),
+        cmocka_unit_test(test_long_strings_cannot_be_encoded),
+        cmocka_unit_test(test_long_strings_of_a_response_are_cut),
         cmocka_unit_test(test_round_trips),
         cmocka_unit_test(test_w19_w20_damage),
     };

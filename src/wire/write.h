@@ -6,6 +6,7 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "base/limits.h"
 #include "wire/form.h"
 
 struct wire_encoder {
@@ -68,6 +69,8 @@ static inline size_t wire_extra_view(const struct wire_op *op,
                                      struct wire_external *x)
 {
     if (v->null) return 0;
+    /* This makes the sum too large for any message, so that its caller needs only one check. */
+    if (UNLIKELY(v->size > WIRE_STRING_MAX) && op->type == WIRE_STRING) return INT32_MAX + 1U;
     if (UNLIKELY(v->external)) {
         x->bytes += v->size;
         x->count++;

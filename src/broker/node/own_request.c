@@ -7,16 +7,20 @@
 #include "broker/shard/shards.h"
 #include "gen/api_versions_response.h"
 #include "gen/request_header.h"
+#include "wire/repair.h"
 
 #define CONTROLLER_TIMEOUT_MS 10000
 
-/* Null: out of memory. */
+/* Null: out of memory, or too large. */
 static struct view encode(struct own_request *request, const void *response)
 {
     const struct wire_form *form = wire_form(request->api->response, request->version);
     bool has_tags = wire_response_header_version(request->api, request->version) >= 1;
     uint32_t header_bytes = has_tags ? 9 : 8;
-    uint32_t size_bytes = header_bytes + (uint32_t)wire_size(form, response);
+    response = wire_repair_lengths(form, response, &request->arena);
+    size_t body_bytes = response != NULL ? wire_size(form, response) : WIRE_UNENCODABLE;
+    if (body_bytes == WIRE_UNENCODABLE) return VIEW_NULL;
+    uint32_t size_bytes = header_bytes + (uint32_t)body_bytes;
     uint8_t *frame = arena_get(&request->arena, size_bytes);
     if (frame == NULL) return VIEW_NULL;
     store_be32(frame, size_bytes - 4);

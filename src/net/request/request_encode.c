@@ -3,6 +3,7 @@
 
 #include "net/connection/output.h"
 #include "net/request/response_utf8.h"
+#include "wire/repair.h"
 
 #define RESPONSE_MAX_BYTES (INT32_MAX - 64) /* A body that a frame's length can express. */
 
@@ -18,6 +19,12 @@ bool encode_measure(struct request *request, const void *response, struct encodi
         (struct response_header){.correlation_id = request->correlation_id, .tags = VIEW_EMPTY};
     encoding->header_bytes = (uint32_t)wire_size(encoding->header, &encoding->head);
     size_t body = wire_size_external(encoding->body, encoding->response, &encoding->external);
+    if (UNLIKELY(body == WIRE_UNENCODABLE)) {
+        encoding->response =
+            wire_repair_lengths(encoding->body, encoding->response, &request->arena);
+        if (encoding->response == NULL) return false;
+        body = wire_size_external(encoding->body, encoding->response, &encoding->external);
+    }
     encoding->own_bytes = (uint32_t)(4 + encoding->header_bytes + body - encoding->external.bytes);
     return body <= RESPONSE_MAX_BYTES;
 }

@@ -4,7 +4,7 @@
 #include "net/request.h"
 
 /* The response to send in place of `response`, which is never changed. It is the same pointer
- * unless the API is an admin API and a string is not valid UTF-8; then it is a copy in the
- * request's arena, in which utf8_repair has replaced those strings. NULL: out of memory.
+ * unless the API is an admin API and a string needs wire_repair_utf8; then it is a copy in the
+ * request's arena. NULL: out of memory.
  * Thread: any. */
 const void *response_utf8_repair(struct request *request, const void *response);
