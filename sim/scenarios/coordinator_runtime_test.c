@@ -9,6 +9,7 @@
 #include "broker/group/group_coordinator.h"
 #include "broker/metadata/metadata.h"
 #include "broker/transaction/transaction_inside.h"
+#include "gen/group_metadata_key.h"
 #include "gen/partition_change_record.h"
 #include "sim/scenarios/stage.h"
 
@@ -241,6 +242,24 @@ static void commits_and_ticks(void **state)
     assert_string_equal(client_caller_answer(stage->caller), "{'errorCode':25}");
 }
 
+static void unencodable_record_fails_its_step(void **state)
+{
+    static const uint8_t name[INT16_MAX + 1];
+    struct stage *stage = *state;
+    struct group_metadata_key key = {.group = view_of(name, sizeof(name))};
+    struct step_part part = {&wire_group_metadata_key, &key,
+                             .version = wire_group_metadata_key.version_max};
+    struct step step;
+    coordinator_step(active(stage), &step, NULL);
+    add_record(&step);
+    assert_true(step_add_keyed(&step, part, (struct step_part){.bytes = VIEW_NULL}));
+    assert_int_equal(coordinator_commit(active(stage), &step), KAFKA_UNKNOWN_SERVER_ERROR);
+    assert_int_equal(counter_of(stage)->count, 0);
+    add_and_reload(stage, 3);
+    stage_pass(stage, 2000);
+    assert_int_equal(counter_of(stage)->count, 3);
+}
+
 static void loads_a_large_batch_in_slices(void **state)
 {
     struct stage *stage = *state;
@@ -386,6 +405,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(commits_and_ticks),
+        TEST(unencodable_record_fails_its_step),
         TEST(loads_a_large_batch_in_slices),
         TEST(stops_while_loading),
         TEST(recovers_from_shortages),

@@ -234,11 +234,59 @@ struct view step_encode(struct arena *arena, const struct step_part *part)
 {
     if (part->message == NULL) return part->bytes;
     size_t size = step_encoded_size(part);
-    assert(size <= UINT32_MAX);
-    uint8_t *bytes = arena_get(arena, size);
-    if (bytes == NULL) return VIEW_NULL;
+    uint8_t *bytes = size < WIRE_UNENCODABLE ? arena_take(arena, size) : NULL;
+    if (bytes == NULL) {
+        arena->failed = true;
+        return VIEW_NULL;
+    }
     step_encode_into(part, bytes);
     return view_of(bytes, (uint32_t)size);
+}
+
+/* Encodes a message into `keep`, or only for the check if that is NULL, and decodes it again. The
+ * decoder itself is asked because it refuses more than the encoder: nulls, very long arrays, and
+ * structs that need too much memory. False: it refuses. */
+static bool step_round_trip(const struct step *step,
+                            const struct step_part *part,
+                            struct view *keep)
+{
+    if (step_encoded_size(part) >= WIRE_UNENCODABLE) return false;
+    _Alignas(16) uint8_t block[ARENA_CHUNK_BYTES];
+    struct arena scratch = {.mem = step->arena->mem, .at = block, .end = block + sizeof(block)};
+    struct view bytes = step_encode(keep != NULL ? step->arena : &scratch, part);
+    void *value = bytes.null ? NULL : arena_take(&scratch, part->message->size_bytes);
+    bool decoded = false;
+    if (value != NULL) {
+        struct reader in = reader_of(bytes);
+        (void)reader_take(&in, (uint32_t)step_prefix_size(part));
+        decoded = wire_decode(&in, wire_form(part->message, part->version), &scratch, value);
+    }
+    bool shortage = bytes.null || scratch.failed;
+    arena_free(&scratch);
+    if (shortage) step->arena->failed = true;
+    if (keep != NULL && decoded) *keep = bytes;
+    return decoded || shortage;
+}
+
+bool step_encode_now(struct step *step, struct step_part *part)
+{
+    struct view bytes = VIEW_NULL;
+    bool encodable = step_round_trip(step, part, &bytes);
+    *part = (struct step_part){.bytes = bytes};
+    if (!encodable) step->unencodable = true;
+    return !encodable || !bytes.null;
+}
+
+bool step_encodable(const struct step *step)
+{
+    if (step->unencodable) return false;
+    for (uint32_t i = 0; i < step->record_count; i++) {
+        const struct step_record *record = &step->records[i];
+        if (record->key.message != NULL && !step_round_trip(step, &record->key, NULL)) return false;
+        if (record->value.message != NULL && !step_round_trip(step, &record->value, NULL))
+            return false;
+    }
+    return true;
 }
 
 bool step_decode(struct view bytes, struct arena *arena, struct step_record *out)

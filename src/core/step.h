@@ -94,7 +94,8 @@ struct step {
     struct step_record *records; /* In the arena. */
     uint32_t record_count;
     uint32_t record_capacity;
-    bool atomic; /* The records stand or fall together: one batch. Else they may be cut. */
+    bool atomic;      /* The records stand or fall together: one batch. Else they may be cut. */
+    bool unencodable; /* step_encode_now() has refused a record; see step_encodable(). */
 };
 
 /* When to check a deadline again that step_watermark_ms() has not reached. */
@@ -149,13 +150,23 @@ static inline uint32_t step_room(const struct step *step)
  *   any other          body (control records of a metadata log)
  *
  * In the arena; the null view for a null half. `failed` of the arena tells that there was no
- * memory. */
+ * memory, or that the size is WIRE_UNENCODABLE. */
 MUST_USE struct view step_encode(struct arena *arena, const struct step_part *part);
 
 /* The same into bytes of the caller, who has room for step_encoded_size(). The null half takes 0.
- */
+ * The size is at least WIRE_UNENCODABLE if the half cannot be encoded. */
 size_t step_encoded_size(const struct step_part *part);
 void step_encode_into(const struct step_part *part, uint8_t *out);
+
+/* Replaces a half that is a message by its bytes, because what the message points to may change
+ * later in the step. If step_encodable() would refuse the half, the result is null and the step
+ * is marked, so the caller goes on as usual. False: no memory. */
+MUST_USE bool step_encode_now(struct step *step, struct step_part *part);
+
+/* Can every record be encoded, and decoded again as a reader of the log will? If not, the caller
+ * must fail the step with a final error, and neither append nor apply any of its records. A
+ * shortage of memory is no verdict: it sets `failed` of the arena. Cost: O(bytes). */
+MUST_USE bool step_encodable(const struct step *step);
 
 /* Decode a metadata record's value. Strict, as every reader of a metadata log is: frame version 1,
  * a known type at a known version, no byte left over; unknown tagged fields are fine. Views point

@@ -20,6 +20,7 @@
 #include "gen/no_op_record.h"
 #include "gen/partition_change_record.h"
 #include "gen/producer_ids_record.h"
+#include "gen/streams_group_current_member_assignment_value.h"
 #include "gen/unregister_controller_record.h"
 
 struct rig {
@@ -309,6 +310,47 @@ static void test_join(void **state)
     assert_false(JOIN(&rig->arena, VIEW_NULL).null);
 }
 
+static void test_record_that_a_reader_refuses_is_unencodable(void **state)
+{
+    struct rig *rig = *state;
+    uint8_t *text = arena_get(&rig->arena, INT16_MAX + 1);
+    assert_non_null(step_add(&rig->step, &wire_no_op_record, 0));
+    struct config_record *record = step_add(&rig->step, &wire_config_record, 0);
+    record->value = view_of(text, INT16_MAX);
+    assert_true(step_encodable(&rig->step));
+    record->value.size++;
+    assert_false(step_encodable(&rig->step));
+    record->value = VIEW_NULL;
+    assert_true(step_encodable(&rig->step));
+    record->name = VIEW_NULL;
+    assert_false(step_encodable(&rig->step));
+    assert_false(rig->arena.failed);
+}
+
+/* Many empty tasks take more memory than the decoder allows for so few bytes. */
+static void test_half_that_is_encoded_early_marks_its_step(void **state)
+{
+    struct rig *rig = *state;
+    const struct wire_message *message = &wire_streams_group_current_member_assignment_value;
+    struct streams_group_current_member_assignment_value value;
+    wire_defaults(message, &value);
+    value.active_tasks.items = arena_get(&rig->arena, 1000 * sizeof(*value.active_tasks.items));
+
+    value.active_tasks.count = 10;
+    struct step_part part = {.message = message, .value = &value};
+    struct view expected = step_encode(&rig->arena, &part);
+    assert_true(step_encode_now(&rig->step, &part));
+    assert_null(part.message);
+    assert_true(view_equal(part.bytes, expected));
+    assert_true(step_encodable(&rig->step));
+
+    value.active_tasks.count = 1000;
+    part = (struct step_part){.message = message, .value = &value};
+    assert_true(step_encode_now(&rig->step, &part));
+    assert_true(part.bytes.null);
+    assert_false(step_encodable(&rig->step));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -323,6 +365,8 @@ int main(void)
         cmocka_unit_test(test_undo),
         TEST(test_names),
         TEST(test_join),
+        TEST(test_record_that_a_reader_refuses_is_unencodable),
+        TEST(test_half_that_is_encoded_early_marks_its_step),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

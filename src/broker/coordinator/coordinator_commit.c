@@ -180,6 +180,7 @@ static enum kafka_error append(struct coordinator_part *part,
         return KAFKA_NOT_COORDINATOR;
     if (!partition_enough_in_sync(replica->state, replica_min_insync(replica)))
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
+    if (!step_encodable(step)) return KAFKA_UNKNOWN_SERVER_ERROR;
     bool built = build_batch(sink, step, options, &bytes);
     bool too_large = sink->fault == SINK_LIMIT;
     struct buf *buf = built ? buf_new(part->node->mem, bytes.size) : NULL;

@@ -9,13 +9,9 @@ bool group_record_put(struct step *step,
                       struct step_part value)
 {
     struct step_part k = {key_message, key, .version = key_message->version_max};
-    struct step_part v = {.bytes = VIEW_NULL};
-    if (step_room(step) == 0) return false;
-    /* What they point to may change or be freed later in the step. */
-    k = (struct step_part){.bytes = step_encode(step->arena, &k)};
-    if (value.value != NULL) v.bytes = step_encode(step->arena, &value);
-    if (k.bytes.null || (value.value != NULL && v.bytes.null)) return false;
-    return step_add_keyed(step, k, v);
+    if (step_room(step) == 0 || !step_encode_now(step, &k)) return false;
+    if (value.value == NULL) return step_add_keyed(step, k, (struct step_part){.bytes = VIEW_NULL});
+    return step_encode_now(step, &value) && step_add_keyed(step, k, value);
 }
 
 enum groups_result group_record_decode(struct arena *arena,

@@ -100,6 +100,7 @@ static bool upgrade(const struct group *classic, struct step *step, struct consu
     engine_record_put_assignment(group, step, classic->epoch, 0);
     for (uint32_t i = 0; i < count; i++)
         consumer_record_put_current(group, step, members[i].id, &members[i].current);
+    if (step->unencodable) return false;
     for (uint32_t i = first; i < step->record_count && !step->arena->failed; i++)
         if (engine_record_apply(groups, group->type, group, step->arena, &step->records[i]) !=
             GROUPS_OK)
