@@ -148,8 +148,7 @@ static int open_quorum(struct raft *raft)
     raft->stored_epoch_max =
         known && text[strlen(text) - 1] == '\n' ? stored.leader_epoch : INT32_MAX;
     raft->stored_as_leader = known && stored.leader_id == self.voter.id;
-    raft->stored_with_others = quorum_stored_has_other_voter(view_of_string(text), self.voter.id) ||
-                               (known && stored.leader_id >= 0 && !raft->stored_as_leader);
+    raft->stored_with_others = quorum_stored_shows_others(view_of_string(text), self.voter.id);
     (void)raft_event(raft, &event);
     event.log.last_epoch = MAX(event.log.last_epoch, raft->newest.epoch);
     /* The file has no checksum, and a broker cannot make the voters catch up with a wrong epoch. */

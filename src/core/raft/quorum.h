@@ -79,6 +79,10 @@ MUST_USE bool quorum_stored_read(struct view text, struct quorum_stored *out);
 /* Does the file list a static voter other than node `id`? */
 bool quorum_stored_has_other_voter(struct view text, int32_t id);
 
+/* Does the file show that node `id` was not the only voter? If it lists static voters, they decide,
+ * because its leader may be any id that a request has named. Otherwise another leader shows it. */
+bool quorum_stored_shows_others(struct view text, int32_t id);
+
 /* Its text as Kafka writes it, in the arena: data version 0 with the voters' ids (kraft.version 0),
  * else 1. Null: no memory. */
 MUST_USE struct view quorum_stored_write(const struct quorum *quorum,

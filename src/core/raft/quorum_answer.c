@@ -331,6 +331,9 @@ static int16_t accept_claim(struct quorum *q,
 {
     int16_t error = check_sender(q, claim.leader_id, claim.epoch);
     if (error != KAFKA_NONE) return error;
+    /* Any other node may lag behind the leader's voter set, or follow a leader that is leaving. */
+    if (q->kraft_version == 0 && quorum_sole_voter(q) && claim.leader_id != quorum_self(q)->id)
+        return KAFKA_INCONSISTENT_VOTER_SET;
     return quorum_learn(q, event, claim) ? KAFKA_NONE : KAFKA_INCONSISTENT_VOTER_SET;
 }
 

@@ -65,6 +65,13 @@ bool quorum_stored_has_other_voter(struct view text, int32_t id)
     return false;
 }
 
+bool quorum_stored_shows_others(struct view text, int32_t id)
+{
+    struct quorum_stored stored;
+    if (!member(text, VIEW("voterId")).null) return quorum_stored_has_other_voter(text, id);
+    return quorum_stored_read(text, &stored) && stored.leader_id >= 0 && stored.leader_id != id;
+}
+
 /* ---- writing --------------------------------------------------------------------------------- */
 
 struct text {

@@ -1,7 +1,36 @@
 """A quorum-state file that is valid but wrong."""
 import json
 
+import pytest
 from nodes import Cluster, wait_for
+
+INCONSISTENT_VOTER_SET = 94
+
+
+def ask_quorum(node, api, version, partition):
+    """Returns the response for the metadata partition."""
+    request = {"VoterId": -1} if api != "EndQuorumEpoch" else {}
+    request["Topics"] = [{"TopicName": "__cluster_metadata", "Partitions": [partition]}]
+    return node.request(api, version, request, controller=True)["Topics"][0]["Partitions"][0]
+
+
+@pytest.mark.parametrize("api", ["BeginQuorumEpoch", "EndQuorumEpoch"])
+def test_the_only_static_voter_accepts_no_other_leader(api):
+    with Cluster(combined=["dohle"]) as cluster:
+        response = ask_quorum(cluster.start()[1], api, 1, {"LeaderId": 7, "LeaderEpoch": 50})
+        assert (response["ErrorCode"], response["LeaderId"], response["LeaderEpoch"]) == (INCONSISTENT_VOTER_SET, 1, 1)
+
+
+@pytest.mark.parametrize("dynamic", [False, True])
+def test_the_only_voter_starts_with_another_stored_leader(dynamic):
+    with Cluster(combined=["dohle"], dynamic=dynamic) as cluster:
+        node = cluster.start()[1]
+        node.kill()
+        path = node.directory / "__cluster_metadata-0" / "quorum-state"
+        state = {**json.loads(path.read_text()), "leaderId": 7, "leaderEpoch": 50}
+        path.write_text(json.dumps(state, separators=(",", ":")) + "\n")
+        node.start()
+        cluster.create_topic("t", replicas=1)
 
 
 def test_a_broker_ignores_an_epoch_that_its_log_does_not_have():
