@@ -91,8 +91,11 @@ C_MODULES = $(filter-out re2,$(STATIC_MODULES)) openssl libisal $(LOADED_MODULES
 CPPFLAGS += $(call system,$(filter -I%,$(call once,includes,$(PKG_CONFIG) --silence-errors --cflags-only-I $(C_MODULES) || true)))
 HOST_JSON = $(call once,host_json,$(HOST_PKG_CONFIG) --cflags --libs json-c)
 # SHARED_OPENSSL=1 uses the system's OpenSSL at run time, as the packages do, for its security updates.
-LIBS    ?= $(call once,link$(SHARED_OPENSSL),CC="$(CC)" PKG_CONFIG="$(PKG_CONFIG)" tools/link-flags \
+MODULE_LIBS = $(call once,link$(SHARED_OPENSSL),CC="$(CC)" PKG_CONFIG="$(PKG_CONFIG)" tools/link-flags \
            "$(STATIC_MODULES) $(if $(SHARED_OPENSSL),,openssl)" "$(if $(SHARED_OPENSSL),openssl) libisal" $(B)/link-flags$(SHARED_OPENSSL))
+# A sanitized program exports __cxa_throw. With a static libstdc++ or libgcc, the Protobuf adapter would
+# throw in that copy and catch in the shared one, which aborts.
+LIBS    ?= $(if $(SANFLAGS),$(filter-out -lstdc++,$(MODULE_LIBS)) -lstdc++,$(MODULE_LIBS))
 # These replace crc.c and protobuf_shared.c in some packages.
 NOT_LINKED = src/record/crc_plain.c src/serde/protobuf_linked.c
 # The files of src/sys/platform for each implementation. A compiler for Darwin selects posix.
@@ -139,7 +142,7 @@ CFLAGS  += -pipe $(CSTD) $(WARN) $(OPT) $(SECTIONS) $(SANFLAGS)
 CXXFLAGS += -std=c++17 -Wall -Wextra $(if $(STRICT),-Werror) $(OPT) $(SECTIONS) $(SANFLAGS) -fno-exceptions -fno-rtti
 # Packed relocations: a pointer in a table costs a bit of file instead of 24 bytes. What nobody calls
 # is left out. Symbols are bound at the start: the loader and the libraries' names need not stay mapped.
-LDFLAGS += $(SANFLAGS) $(if $(PORTABLE),,-static-libgcc $(if $(TESTING),,-z pack-relative-relocs)) -Wl,-z,now -Wl,--gc-sections
+LDFLAGS += $(SANFLAGS) $(if $(PORTABLE),,$(if $(SANFLAGS),,-static-libgcc) $(if $(TESTING),,-z pack-relative-relocs)) -Wl,-z,now -Wl,--gc-sections
 # mold links the test programs in a quarter of the time. glibc rejects the packed relocations of mold 1.10.
 TESTING  = $(SAN)
 LDFLAGS += $(if $(TESTING),$(if $(FUZZ),,$(call once,mold,if command -v mold >/dev/null; then echo -fuse-ld=mold -Xlinker --no-fork; fi)))
