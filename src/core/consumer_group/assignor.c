@@ -201,12 +201,13 @@ static void uniform_keep(struct uniform *u, uint32_t quota, uint32_t extras)
     for (uint32_t m = 0; m < u->in->member_count; m++) {
         uint32_t most = quota + (extras > 0), at = 0, number;
         while ((number = assignor_kept(&u->numbers, &u->in->members[m], &at)) != ASSIGNOR_NOBODY) {
-            if (u->counts[m] < most) {
-                u->numbers.owner[number] = m;
+            /* A free one has this owner until it is given out, so no other member lists it again.
+             * After an upgrade, the targets are what a classic leader sent, and may overlap. */
+            u->numbers.owner[number] = m;
+            if (u->counts[m] < most)
                 u->counts[m]++;
-            } else {
+            else
                 u->free[u->free_count++] = number;
-            }
         }
         if (extras > 0 && u->counts[m] < most && u->in->member_count - m > extras)
             most--;

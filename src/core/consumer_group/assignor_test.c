@@ -206,12 +206,23 @@ static void properties(void **state)
     }
 }
 
+static void uniform_with_overlapping_targets(void **state)
+{
+    struct rig *rig = *state;
+    topic(rig, 6);
+    member(rig, "A", NULL, 1, 0x3f);
+    member(rig, "B", NULL, 1, 0x3f);
+    member(rig, "C", NULL, 1, 0);
+    assert_string_equal(assigned(rig, assignor_uniform), " 1:0 1:1; 1:2 1:3; 1:4 1:5");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
 #define CASE(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-        CASE(range),         CASE(range_static),   CASE(range_few), CASE(uniform),
-        CASE(uniform_extra), CASE(uniform_shrunk), CASE(mixed),     CASE(properties),
+        CASE(range),   CASE(range_static),  CASE(range_few),
+        CASE(uniform), CASE(uniform_extra), CASE(uniform_shrunk),
+        CASE(mixed),   CASE(properties),    CASE(uniform_with_overlapping_targets),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
