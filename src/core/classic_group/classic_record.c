@@ -1,4 +1,6 @@
 /* classic_record.c - the GroupMetadata record, which holds a whole classic group. */
+#include "base/reader.h"
+#include "base/utf8_repair.h"
 #include "core/classic_group/classic_internal.h"
 #include "core/names.h"
 #include "gen/group_metadata_key.h"
@@ -79,6 +81,78 @@ enum step_result classic_record_tombstone(const struct group *group, struct step
     return put(group, step, NULL) ? STEP_DONE : STEP_E_MEMORY;
 }
 
+/* ---- member ids that are too long ------------------------------------------------------------ */
+
+/* Releases up to 0.6.0 appended a dash and a UUID to an instance id or client id of any length.
+ * They stored the result with a 16-bit length that is negative when read as a string's. */
+#define LONG_ID_SUFFIX_BYTES 37u
+#define MEMBER_BYTES_MIN     24u /* Four empty strings, two timeouts, two empty byte arrays. */
+
+struct long_id_reader {
+    struct reader in;
+    struct arena *arena;
+    bool found;
+};
+
+static struct view read_bytes(struct reader *in, uint32_t size)
+{
+    const uint8_t *bytes = reader_take(in, size);
+    return bytes == NULL ? VIEW_EMPTY : view_of(bytes, size);
+}
+
+enum string_kind { STRING_NULLABLE = 1, STRING_MEMBER_ID = 2 };
+
+/* A long member id is cut. No client has the result, so that member expires. */
+static struct view read_string(struct long_id_reader *r, unsigned kind)
+{
+    uint16_t size = reader_be16(&r->in);
+    if (size == UINT16_MAX && (kind & STRING_NULLABLE)) return VIEW_NULL;
+    struct view text = read_bytes(&r->in, size);
+    if (text.size <= INT16_MAX) return text;
+    if (!(kind & STRING_MEMBER_ID) || text.size > INT16_MAX + LONG_ID_SUFFIX_BYTES ||
+        text.data[text.size - LONG_ID_SUFFIX_BYTES] != '-')
+        reader_fail(&r->in, READER_LENGTH);
+    r->found = true;
+    return utf8_repair(r->arena, text, INT16_MAX);
+}
+
+static void read_member(struct long_id_reader *r, struct group_metadata_value_member_metadata *out)
+{
+    out->member_id = read_string(r, STRING_MEMBER_ID);
+    out->group_instance_id = read_string(r, STRING_NULLABLE);
+    out->client_id = read_string(r, 0);
+    out->client_host = read_string(r, 0);
+    out->rebalance_timeout = (int32_t)reader_be32(&r->in);
+    out->session_timeout = (int32_t)reader_be32(&r->in);
+    out->subscription = read_bytes(&r->in, reader_be32(&r->in));
+    out->assignment = read_bytes(&r->in, reader_be32(&r->in));
+}
+
+/* GROUPS_E_FAULT unless such ids are the only defect of the value. */
+static enum groups_result decode_with_long_ids(struct arena *arena,
+                                               struct view bytes,
+                                               const void **out)
+{
+    struct long_id_reader r = {.in = reader_of(bytes), .arena = arena};
+    struct group_metadata_value *value = arena_get(arena, sizeof(*value));
+    if (value == NULL) return GROUPS_E_MEMORY;
+    if (reader_be16(&r.in) != 3) return GROUPS_E_FAULT; /* The version that they wrote. */
+    value->protocol_type = read_string(&r, 0);
+    value->generation = (int32_t)reader_be32(&r.in);
+    value->protocol = read_string(&r, STRING_NULLABLE);
+    value->leader = read_string(&r, STRING_NULLABLE | STRING_MEMBER_ID);
+    value->current_state_timestamp = (int64_t)reader_be64(&r.in);
+    uint32_t count = reader_be32(&r.in);
+    if (count > reader_left(&r.in) / MEMBER_BYTES_MIN) return GROUPS_E_FAULT;
+    if (!GROUP_RESERVE(arena, value->members, count)) return GROUPS_E_MEMORY;
+    for (uint32_t i = 0; i < count; i++)
+        read_member(&r, &value->members.items[value->members.count++]);
+    if (arena->failed) return GROUPS_E_MEMORY;
+    if (!r.found || r.in.fault != READER_OK || reader_left(&r.in) > 0) return GROUPS_E_FAULT;
+    *out = value;
+    return GROUPS_OK;
+}
+
 /* ---- loading and applying -------------------------------------------------------------------- */
 
 /* Of two members with one id or instance id, the first keeps it. */
@@ -126,9 +200,9 @@ enum groups_result classic_record_load(struct groups *groups,
     const void *key, *value = NULL;
     enum groups_result result =
         group_record_decode(arena, &wire_group_metadata_key, record->key.bytes, &key);
-    if (result == GROUPS_OK)
-        result =
-            group_record_decode(arena, &wire_group_metadata_value, record->value.bytes, &value);
+    if (result != GROUPS_OK) return result;
+    result = group_record_decode(arena, &wire_group_metadata_value, record->value.bytes, &value);
+    if (result == GROUPS_E_FAULT) result = decode_with_long_ids(arena, record->value.bytes, &value);
     if (result != GROUPS_OK) return result;
     struct view id = ((const struct group_metadata_key *)key)->group;
     struct group *group = groups_find(groups, id);
