@@ -85,6 +85,7 @@ void step_begin(struct step *step, struct arena *arena, int64_t now_ms, int64_t 
         .horizon_ms = now_ms,
         .wall_ms = wall_ms,
         .random = {1, 0},
+        .batch_bytes_max = UINT32_MAX,
     };
 }
 

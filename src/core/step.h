@@ -94,6 +94,8 @@ struct step {
     struct step_record *records; /* In the arena. */
     uint32_t record_count;
     uint32_t record_capacity;
+    uint32_t batch_bytes_max; /* The largest batch that the log accepts. */
+    size_t record_bytes;      /* Of all keys and values; only group_record_put() counts them. */
     bool atomic;      /* The records stand or fall together: one batch. Else they may be cut. */
     bool unencodable; /* step_encode_now() has refused a record; see step_encodable(). */
 };

@@ -125,6 +125,10 @@ void coordinator_step(struct coordinator_part *part, struct step *step, struct r
     step->random[1] = io_random(node->io, IO_RANDOM_IDS);
     step->offset_next = log_end_assigned(part->wait.replica->log);
     step->atomic = true;
+    struct batch_rules rules;
+    log_batch_rules(part->wait.replica->log, &(struct log_append){.origin = LOG_COORDINATOR},
+                    &rules);
+    step->batch_bytes_max = MIN(rules.message_bytes_max, COORDINATOR_BATCH_BYTES_MAX);
     step->watermark = watermark_callback;
     step->watermark_context = node->shard;
     if (request == NULL) return;

@@ -77,7 +77,7 @@ bool classic_record_put(const struct classic_group *group,
 
 enum step_result classic_record_tombstone(const struct group *group, struct step *step)
 {
-    if (step_room(step) == 0) return STEP_MORE;
+    if (group_step_is_full(step)) return STEP_MORE;
     return put(group, step, NULL) ? STEP_DONE : STEP_E_MEMORY;
 }
 

@@ -44,9 +44,12 @@ static void clear(struct group *base)
 static enum step_result tombstones(const struct group *base, struct step *step)
 {
     const struct consumer_group *group = consumer_group_of(engine_group_of(base));
-    /* They must be in one step. Without members they are few. */
-    uint32_t needed = group->targets.map.count + group->regexes.map.count + 3;
-    if (step_room(step) < needed && step->record_count > 0) return STEP_MORE;
+    /* They must be in one step. Without members they are three, unless targets or expressions are
+     * left over. Such a group begins its own step, so that it cannot fail the deletion of others.
+     */
+    bool few = group->targets.map.count + group->regexes.map.count == 0;
+    if (step->record_count > 0 && (!few || group_step_is_full(step) || step_room(step) < 3))
+        return STEP_MORE;
     consumer_record_delete_group(group, step);
     return engine_records_complete(step) ? STEP_DONE : STEP_E_MEMORY;
 }

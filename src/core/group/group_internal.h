@@ -150,11 +150,15 @@ uint64_t group_id_hash(struct view id);
 
 /* ---- group_record.c */
 /* Encode a record at once and add it. A NULL `value.value` makes a tombstone. False: no memory, or
- * no room in the step. */
+ * no room in the step. Once the records exceed a batch, the step is marked as unencodable. */
 MUST_USE bool group_record_put(struct step *step,
                                const struct wire_message *key_message,
                                const void *key,
                                struct step_part value);
+/* Should further tombstones go into the next step? Until then, half a batch is free for them. */
+bool group_step_is_full(const struct step *step);
+/* False: the records are sure to fit in one batch. */
+bool group_step_is_too_large(const struct step *step);
 /* Decode a key, or a value in the version that it names. The result points into `bytes` and
  * `arena`; it is NULL for a tombstone. */
 MUST_USE enum groups_result group_record_decode(struct arena *arena,

@@ -3,15 +3,46 @@
 #include "base/reader.h"
 #include "core/group/group_internal.h"
 
+/* Upper bounds for what a batch needs besides the keys and values. */
+#define BATCH_OVERHEAD_BYTES  128u
+#define RECORD_OVERHEAD_BYTES 20u
+
 bool group_record_put(struct step *step,
                       const struct wire_message *key_message,
                       const void *key,
                       struct step_part value)
 {
+    static const struct step_part none = {.bytes.null = true};
     struct step_part k = {key_message, key, .version = key_message->version_max};
-    if (step_room(step) == 0 || !step_encode_now(step, &k)) return false;
-    if (value.value == NULL) return step_add_keyed(step, k, (struct step_part){.bytes = VIEW_NULL});
-    return step_encode_now(step, &value) && step_add_keyed(step, k, value);
+    if (step_room(step) == 0) return false;
+    if (step->record_count == 0) step->record_bytes = 0;
+    /* Each key repeats the group id, so a small request could otherwise take much memory. */
+    if (step->record_bytes > step->batch_bytes_max) {
+        step->unencodable = true;
+        return step_add_keyed(step, none, none);
+    }
+    if (value.value == NULL) value = none;
+    if (!step_encode_now(step, &k) || (value.value != NULL && !step_encode_now(step, &value)))
+        return false;
+    step->record_bytes += (size_t)k.bytes.size + value.bytes.size;
+    return step_add_keyed(step, k, value);
+}
+
+static size_t batch_bytes(const struct step *step)
+{
+    if (step->record_count == 0) return 0;
+    return BATCH_OVERHEAD_BYTES + (size_t)step->record_count * RECORD_OVERHEAD_BYTES +
+           step->record_bytes;
+}
+
+bool group_step_is_full(const struct step *step)
+{
+    return step_room(step) == 0 || batch_bytes(step) > step->batch_bytes_max / 2;
+}
+
+bool group_step_is_too_large(const struct step *step)
+{
+    return step_room(step) == 0 || step->unencodable || batch_bytes(step) > step->batch_bytes_max;
 }
 
 enum groups_result group_record_decode(struct arena *arena,

@@ -424,7 +424,7 @@ enum step_result offsets_tombstones(struct group *group, struct step *step)
         struct offset_topic *topic = container_of(at, struct offset_topic, link);
         list_foreach (link, &topic->offsets) {
             const struct offset *offset = container_of(link, struct offset, link);
-            if (step_room(step) == 0) return STEP_MORE;
+            if (group_step_is_full(step)) return STEP_MORE;
             if (!offsets_tombstone_put(step, group->id, topic->name, offset->partition))
                 return STEP_E_MEMORY;
         }
@@ -432,7 +432,7 @@ enum step_result offsets_tombstones(struct group *group, struct step *step)
     list_foreach (link, &group->groups->pending_offsets) {
         const struct pending_offset *pending = container_of(link, struct pending_offset, link);
         if (!view_equal(pending->group, group->id)) continue;
-        if (step_room(step) == 0) return STEP_MORE;
+        if (group_step_is_full(step)) return STEP_MORE;
         if (!offsets_tombstone_put(step, group->id, pending->topic, pending->partition))
             return STEP_E_MEMORY;
     }

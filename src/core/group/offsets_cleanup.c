@@ -10,6 +10,11 @@ static bool tombstone(struct step *step, const struct offset *offset)
     return offsets_tombstone_put(step, topic->group->id, topic->name, offset->partition);
 }
 
+static bool slice_is_full(const struct step *step)
+{
+    return step->record_count >= GROUPS_SLICE_WORK || group_step_is_full(step);
+}
+
 /* ---- expiry ---------------------------------------------------------------------------------- */
 
 static bool offset_expired(const struct group *group, const struct offset *offset, int64_t wall_ms)
@@ -42,7 +47,7 @@ static enum step_result group_expire(struct group *group,
     if (*at == NULL) *at = offsets_next(group, NULL);
     for (; *at != NULL; *at = offsets_next(group, *at)) {
         assert((*at)->topic->group == group);
-        if (groups->work++ >= work_end) return STEP_MORE;
+        if (groups->work++ >= work_end || group_step_is_full(step)) return STEP_MORE;
         if (!offset_expired(group, *at, wall_ms)) continue;
         if (checked != (*at)->topic) {
             checked = (*at)->topic;
@@ -60,7 +65,7 @@ enum step_result offsets_expire(struct groups *groups, struct step *step, int64_
     uint64_t work_end = groups->work + GROUPS_SLICE_WORK;
     groups_begin(groups, step);
     for (struct group *group; (group = groups_cursor_resume(groups, &groups->expiring)) != NULL;) {
-        if (groups->work++ >= work_end || step->record_count >= GROUPS_SLICE_WORK) return STEP_MORE;
+        if (groups->work++ >= work_end || slice_is_full(step)) return STEP_MORE;
         enum step_result result = group_expire(group, step, wall_ms, work_end);
         if (result != STEP_DONE) return result;
         groups_cursor_advance(&groups->expiring);
@@ -119,7 +124,7 @@ static enum step_result purge_topic(struct offset_topic *topic, struct step *ste
     uint32_t records_before = step->record_count;
     list_foreach (link, &topic->offsets) {
         const struct offset *offset = container_of(link, struct offset, link);
-        if (step->record_count >= GROUPS_SLICE_WORK) return STEP_MORE;
+        if (slice_is_full(step)) return STEP_MORE;
         topic->group->groups->work++;
         if (offsets_is_deleted(offset) && !tombstone(step, offset)) return STEP_E_MEMORY;
     }
@@ -135,7 +140,7 @@ static enum step_result purge_pending(const struct groups *groups, struct step *
     list_foreach (link, &groups->pending_offsets) {
         const struct pending_offset *pending = container_of(link, struct pending_offset, link);
         if (!pending->topic_deleted) continue;
-        if (step->record_count >= GROUPS_SLICE_WORK) break;
+        if (slice_is_full(step)) break;
         if (!offsets_tombstone_put(step, pending->group, pending->topic, pending->partition))
             return STEP_E_MEMORY;
     }

@@ -461,6 +461,72 @@ static void unknown_records(void **state)
     assert_int_equal(groups_load(t->groups, &t->arena, key, value, place), GROUPS_E_FAULT);
 }
 
+#define BATCH_BYTES (1024u * 1024u)
+
+static struct view long_group_id(struct teller *t)
+{
+    return view_of(memset(arena_take(&t->arena, INT16_MAX), 'g', INT16_MAX), INT16_MAX);
+}
+
+static void put_offsets(struct teller *t, struct step *step, struct view group, int32_t count)
+{
+    struct offset_commit_request_offset_commit_request_partition in = {0};
+    struct offsets_commit by = {.group_id = group, .generation = -1, .retention_ms = -1};
+    struct offsets_put put = {.topic = VIEW("foo"), .in = &in};
+    for (; in.partition_index < count; in.partition_index++)
+        assert_int_equal(offsets_commit_put(t->groups, step, &by, &put), KAFKA_NONE);
+}
+
+enum cleanup { EXPIRY, TOPIC_DELETION, GROUP_DELETION };
+
+static enum step_result clean(struct teller *t, enum cleanup cleanup, struct view group)
+{
+    struct step step;
+    enum kafka_error error;
+    size_t bytes = 0;
+    teller_begin(t, &step, 0);
+    step.batch_bytes_max = BATCH_BYTES;
+    enum step_result result = cleanup == EXPIRY ? offsets_expire(t->groups, &step, INT64_MAX)
+                              : cleanup == TOPIC_DELETION
+                                  ? offsets_purge(t->groups, &step)
+                                  : group_delete(t->groups, &step, group, &error);
+    for (uint32_t i = 0; i < step.record_count; i++)
+        bytes += step.records[i].key.bytes.size;
+    assert_true(bytes < BATCH_BYTES);
+    assert_int_equal(groups_apply(t->groups, &step, t->offset), GROUPS_OK);
+    return result;
+}
+
+static void tombstones_of_a_long_group_id_fit_their_batches(void **state)
+{
+    struct teller *t = *state;
+    struct view id = long_group_id(t);
+    for (enum cleanup cleanup = EXPIRY; cleanup <= GROUP_DELETION; cleanup++) {
+        struct step step;
+        teller_begin(t, &step, 8);
+        put_offsets(t, &step, id, 100);
+        assert_int_equal(groups_apply(t->groups, &step, t->offset), GROUPS_OK);
+        t->offset += step.record_count;
+        if (cleanup == TOPIC_DELETION)
+            assert_true(offsets_topic_deleted(t->groups, VIEW("foo"), (struct uuid){{0}}));
+        while (clean(t, cleanup, id) == STEP_MORE) {
+        }
+        const struct group *group = groups_find(t->groups, id);
+        assert_true(group == NULL || group->offsets.count == 0);
+    }
+}
+
+static void commit_that_exceeds_a_batch_takes_little_memory(void **state)
+{
+    struct teller *t = *state;
+    struct step step;
+    teller_begin(t, &step, 8);
+    step.batch_bytes_max = BATCH_BYTES;
+    put_offsets(t, &step, long_group_id(t), 1000);
+    assert_false(step_encodable(&step));
+    assert_true(t->arena.used_bytes < 2 * BATCH_BYTES);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, teller_setup, teller_teardown)
 
 int main(void)
@@ -482,6 +548,8 @@ int main(void)
         TEST(deleted_topic_in_the_transaction),
         TEST(bytes),
         TEST(unknown_records),
+        TEST(tombstones_of_a_long_group_id_fit_their_batches),
+        TEST(commit_that_exceeds_a_batch_takes_little_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -33,7 +33,7 @@ enum step_result engine_group_tombstones(const struct group *base, struct step *
 {
     static const enum engine_key keys[] = {ENGINE_ASSIGNMENT, ENGINE_TOPICS, ENGINE_GROUP};
     assert(base->members.count == 0);
-    if (step_room(step) < ARRAY_SIZE(keys)) return STEP_MORE;
+    if (group_step_is_full(step) || step_room(step) < ARRAY_SIZE(keys)) return STEP_MORE;
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
         engine_record_put(engine_group_of(base), step, keys[i], VIEW_NULL, NULL);
     return step->arena->failed ? STEP_E_MEMORY : STEP_DONE;

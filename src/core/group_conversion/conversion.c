@@ -220,7 +220,8 @@ bool conversion_downgrade(struct consumer_group *group,
                           struct group_wait *wait)
 {
     struct group *base = &group->engine.base;
-    if (!may_downgrade(base, leaving, joining != NULL)) return false;
+    assert(step->record_count == 0);
+    if (step->arena->failed || !may_downgrade(base, leaving, joining != NULL)) return false;
     struct downgrade_followup *followup = step_get(step, sizeof(*followup));
     struct group *draft = group_draft(base->groups, step, &classic_group_type, base->id);
     if (followup == NULL || draft == NULL) return true;
@@ -230,6 +231,11 @@ bool conversion_downgrade(struct consumer_group *group,
         !classic_record_put(classic_group_of(draft), step, NULL))
         step->arena->failed = true;
     group_draft_free(draft);
+    if (group_step_is_too_large(step)) { /* Otherwise no member could leave or expire any more. */
+        step->record_count = 0;
+        step->unencodable = step->arena->failed = false;
+        return false;
+    }
     *followup = (struct downgrade_followup){
         .base = {downgrade_applied, downgrade_failed, .converts = base},
         .groups = base->groups,

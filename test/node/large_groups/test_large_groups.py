@@ -1,0 +1,55 @@
+"""Groups whose records, taken together, exceed max.message.bytes of __consumer_offsets."""
+import struct
+
+import pytest
+from nodes import Cluster, wait_for
+
+LONG_ID = "g" * 32767
+PARTITIONS = 64  # Their keys take 2 MiB with LONG_ID.
+
+
+@pytest.fixture
+def node():
+    with Cluster(combined=["dohle"], settings={"offsets.topic.num.partitions": 1}) as cluster:
+        node = cluster.start()[1]
+        cluster.create_topic("t", PARTITIONS, 1)
+        node.request("FindCoordinator", 3, {"Key": "g"})
+        wait_for("the group coordinator", lambda: commit(node, "first", [0]) == {0})
+        yield node
+
+
+def commit(node, group, partitions):
+    topics = [{"Name": "t", "Partitions": [{"PartitionIndex": index, "CommittedOffset": 42} for index in partitions]}]
+    response = node.request("OffsetCommit", 8, {"GroupId": group, "GenerationIdOrMemberEpoch": -1, "Topics": topics})
+    return {partition["ErrorCode"] for partition in response["Topics"][0]["Partitions"]}
+
+
+def commit_each(node, group):
+    for index in range(PARTITIONS):
+        assert commit(node, group, [index]) == {0}
+
+
+def group_types(node):
+    return {group["GroupId"]: group["GroupType"] for group in node.request("ListGroups", 5, {})["Groups"]}
+
+
+def test_group_with_a_long_id_is_deleted(node):
+    commit_each(node, LONG_ID)
+    assert node.request("DeleteGroups", 2, {"GroupsNames": [LONG_ID]})["Results"][0]["ErrorCode"] == 0
+    assert set(group_types(node)) == {"first"}
+
+
+def test_member_leaves_a_group_that_is_too_large_for_a_downgrade(node):
+    user_data = bytes(400_000)
+    subscription = struct.pack(">hih1si", 0, 1, 1, b"t", len(user_data)) + user_data
+    member = {"GroupId": "g", "MemberId": "consumer"}
+    join = {"RebalanceTimeoutMs": 60000, "SubscribedTopicNames": ["t"], "TopicPartitions": []}
+    assert node.request("ConsumerGroupHeartbeat", 1, member | join)["ErrorCode"] == 0
+    classic_join = {"GroupId": "g", "SessionTimeoutMs": 600000, "RebalanceTimeoutMs": 600000, "ProtocolType": "consumer",
+                    "Protocols": [{"Name": "range", "Metadata": subscription}]}
+    classic = [node.request("JoinGroup", 3, classic_join)["MemberId"] for _ in range(3)]
+
+    assert node.request("ConsumerGroupHeartbeat", 1, member | {"MemberEpoch": -1})["ErrorCode"] == 0
+    assert group_types(node)["g"] == "consumer"
+    assert node.request("LeaveGroup", 2, {"GroupId": "g", "MemberId": classic[0]})["ErrorCode"] == 0
+    assert group_types(node)["g"] == "classic"
