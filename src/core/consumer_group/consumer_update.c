@@ -142,7 +142,7 @@ void consumer_update_stage(struct engine_heartbeat *h)
     if (!bump && group->topics_checked == h->groups->topics_version) return;
     int64_t hash = refresh_hash(u);
     if (!bump && hash == group->metadata_hash) return;
-    h->next_epoch = group->base.epoch + 1;
+    h->next_epoch = engine_group_next_epoch(group);
     engine_record_put_epoch(group, h->step, hash);
     if (group->records[ENGINE_TOPICS].value != NULL) /* The hash has replaced this record. */
         engine_record_put(group, h->step, ENGINE_TOPICS, VIEW_NULL, NULL);

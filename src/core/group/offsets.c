@@ -488,7 +488,10 @@ enum kafka_error offsets_commit_put(const struct groups *groups,
     value.leader_epoch = put->in->committed_leader_epoch;
     value.metadata = metadata.null ? VIEW_EMPTY : metadata;
     value.commit_timestamp = step->wall_ms;
-    value.expire_timestamp = commit->retention_ms < 0 ? -1 : step->wall_ms + commit->retention_ms;
+    value.expire_timestamp =
+        commit->retention_ms < 0
+            ? -1
+            : step->wall_ms + MIN(commit->retention_ms, INT64_MAX - MAX(step->wall_ms, 0));
     value.topic_id = put->topic_id;
     return record_put(step, &key, &value) ? KAFKA_NONE : KAFKA_UNKNOWN_SERVER_ERROR;
 }

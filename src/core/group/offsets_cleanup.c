@@ -24,7 +24,7 @@ static bool offset_expired(const struct group *group, const struct offset *offse
         base_ms = group->type->retention_start_ms(group, base_ms);
     if (base_ms == INT64_MAX || offsets_is_pending(offset)) return false;
     if (offset->value.expire_ms >= 0) return wall_ms >= offset->value.expire_ms;
-    return wall_ms - base_ms >= group->groups->options.retention_ms;
+    return base_ms <= wall_ms - group->groups->options.retention_ms;
 }
 
 static bool group_unused(const struct group *group)

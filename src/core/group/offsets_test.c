@@ -527,6 +527,15 @@ static void commit_that_exceeds_a_batch_takes_little_memory(void **state)
     assert_true(t->arena.used_bytes < 2 * BATCH_BYTES);
 }
 
+static void longest_retention_does_not_overflow(void **state)
+{
+    struct teller *t = *state;
+    commits(t, (struct commit){.offset = 1, .version = 4, .retention = INT64_MAX});
+    expires(t, INT64_MAX / 2);
+    assert_int_equal(offsets_find(t->groups, VIEW("g"), VIEW("foo"), 0, (struct uuid){{0}}).offset,
+                     1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, teller_setup, teller_teardown)
 
 int main(void)
@@ -550,6 +559,7 @@ int main(void)
         TEST(unknown_records),
         TEST(tombstones_of_a_long_group_id_fit_their_batches),
         TEST(commit_that_exceeds_a_batch_takes_little_memory),
+        TEST(longest_retention_does_not_overflow),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

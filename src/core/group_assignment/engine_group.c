@@ -39,6 +39,11 @@ enum step_result engine_group_tombstones(const struct group *base, struct step *
     return step->arena->failed ? STEP_E_MEMORY : STEP_DONE;
 }
 
+int32_t engine_group_next_epoch(const struct engine_group *group)
+{
+    return group->base.epoch == INT32_MAX ? INT32_MAX : group->base.epoch + 1;
+}
+
 bool engine_group_rebalance(struct group *base, struct step *step)
 {
     const struct engine_group *group = engine_group_of(base);

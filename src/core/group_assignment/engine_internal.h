@@ -262,6 +262,8 @@ void engine_record_put_assignment(const struct engine_group *group,
 void engine_record_delete_member(const struct engine_member *member, struct step *step);
 /* Did all allocations succeed, and all records fit? If not, it takes the records back. */
 MUST_USE bool engine_records_complete(struct step *step);
+/* A stored record may have any epoch, so it stops at INT32_MAX. */
+int32_t engine_group_next_epoch(const struct engine_group *group);
 /* Apply or load a record of this type, to `draft` unless that is NULL. GROUPS_SKIPPED: the type
  * has no such key. */
 MUST_USE enum groups_result engine_record_apply(struct groups *groups,

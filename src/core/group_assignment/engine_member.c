@@ -84,7 +84,7 @@ void engine_members_remove(struct engine_group *group,
         engine_record_put_epoch(group, step, group->metadata_hash);
     /* No heartbeat will compute the empty group's assignment. */
     if (leaving->count == group->base.members.count)
-        engine_record_put_assignment(group, step, group->base.epoch + 1, 0);
+        engine_record_put_assignment(group, step, engine_group_next_epoch(group), 0);
 }
 
 bool engine_member_remove(struct group_member *base,

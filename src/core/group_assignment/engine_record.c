@@ -128,7 +128,7 @@ void engine_record_put_assignment(const struct engine_group *group,
 
 void engine_record_put_epoch(const struct engine_group *group, struct step *step, int64_t hash)
 {
-    struct group_prefix next = {group->base.epoch + 1, hash};
+    struct group_prefix next = {engine_group_next_epoch(group), hash};
     size_t size = group->type->records[ENGINE_GROUP].value->size_bytes;
     void *value = step_get(step, size);
     if (value == NULL) return;

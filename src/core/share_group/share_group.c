@@ -160,7 +160,7 @@ static group_value next_epoch(const struct engine_group *group,
                               const struct engine_member *without,
                               const member_value *with)
 {
-    group_value value = {.epoch = group->base.epoch + 1};
+    group_value value = {.epoch = engine_group_next_epoch(group)};
     struct engine_topics topics = topics_by_name(group->base.groups->image, arena,
                                                  group_subscription(group, arena, without, with));
     if (!engine_topics_hash(group->base.groups, arena, &topics, &value.metadata_hash))

@@ -330,7 +330,7 @@ static void update_epoch(struct engine_heartbeat *h, bool member_changed)
         next.metadata_hash = h->topology->hash;
         next.validated_topology_epoch = h->topology->ready ? h->topology->value->epoch : -1;
     }
-    next.epoch++;
+    next.epoch = engine_group_next_epoch(h->group);
     next.last_assignment_configs.items = configs;
     next.last_assignment_configs.count = assignment_configs(h, configs);
     if (member_changed || next.metadata_hash != stored->metadata_hash ||
