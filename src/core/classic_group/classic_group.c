@@ -71,6 +71,7 @@ static void init(struct group *base)
     group->protocol = VIEW_NULL;
     map_init(&group->pending, base->groups->mem, base->groups->seed);
     list_init(&group->votes);
+    map_init(&group->votes_by_name, base->groups->mem, base->groups->seed);
     group_timer_init(&group->join_timer, &classic_join_timer);
     group_timer_init(&group->sync_timer, &classic_sync_timer);
 }
@@ -88,6 +89,7 @@ static void clear(struct group *base)
         classic_pending_free(container_of(node, struct pending_member, by_id));
     }
     assert(list_empty(&group->votes));
+    map_free(&group->votes_by_name);
     map_free(&group->pending);
     group_timer_cancel(base, &group->join_timer);
     group_timer_cancel(base, &group->sync_timer);

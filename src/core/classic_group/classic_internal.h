@@ -50,9 +50,10 @@ struct classic_group {
     struct view protocol;  /* Null: none. A block of its own, like base.protocol_type. */
     struct classic_member *leader;
     struct map pending;
-    struct list votes;      /* How many members support each protocol. */
-    uint32_t joins;         /* Members with a waiting JoinGroup. */
-    uint32_t syncs_pending; /* Members with sync_pending. */
+    struct list votes;        /* How many members support each protocol. */
+    struct map votes_by_name; /* The same. Each member may add GROUP_PROTOCOLS_MAX names. */
+    uint32_t joins;           /* Members with a waiting JoinGroup. */
+    uint32_t syncs_pending;   /* Members with sync_pending. */
     struct group_timer join_timer, sync_timer;
     int32_t sync_generation;    /* What sync_timer was set for. */
     int32_t expired_timeout_ms; /* The rebalance timeout that members are being removed for. */

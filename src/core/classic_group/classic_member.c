@@ -4,9 +4,9 @@
 
 struct protocol_vote {
     struct list link;
-    struct view name;
-    uint32_t count; /* Members that support it. */
-    uint32_t tally; /* Members that prefer it; only used by classic_select_protocol(). */
+    struct map_node by_name; /* The name follows this struct. */
+    uint32_t count;          /* Members that support it. */
+    uint32_t tally;          /* Members that prefer it; only used by classic_select_protocol(). */
 };
 
 /* ---- protocols ------------------------------------------------------------------------------- */
@@ -64,11 +64,21 @@ struct view classic_member_metadata(const struct classic_member *member)
 
 static struct protocol_vote *vote_find(const struct classic_group *group, struct view name)
 {
-    list_foreach (link, &group->votes) {
-        struct protocol_vote *vote = container_of(link, struct protocol_vote, link);
-        if (view_equal(vote->name, name)) return vote;
-    }
-    return NULL;
+    struct map_node *node = map_find(&group->votes_by_name, name);
+    return node == NULL ? NULL : container_of(node, struct protocol_vote, by_name);
+}
+
+/* NULL: no memory. */
+static struct protocol_vote *vote_new(struct classic_group *group, struct view name)
+{
+    struct mem *mem = group->base.groups->mem;
+    struct protocol_vote *vote = mem_get(mem, sizeof(*vote) + name.size);
+    if (vote == NULL) return NULL;
+    (void)bytes_put((uint8_t *)(vote + 1), &vote->by_name.key, name);
+    if (!map_insert(&group->votes_by_name, &vote->by_name))
+        return mem_put(mem, vote, sizeof(*vote) + name.size);
+    list_append(&group->votes, &vote->link);
+    return vote;
 }
 
 static void votes_remove(struct classic_group *group,
@@ -80,7 +90,8 @@ static void votes_remove(struct classic_group *group,
         assert(vote != NULL);
         if (--vote->count > 0) continue;
         list_remove(&vote->link);
-        mem_put(group->base.groups->mem, vote, sizeof(*vote) + vote->name.size);
+        map_remove(&group->votes_by_name, &vote->by_name);
+        mem_put(group->base.groups->mem, vote, sizeof(*vote) + vote->by_name.key.size);
     }
 }
 
@@ -89,14 +100,10 @@ static bool votes_add(struct classic_group *group, const struct classic_protocol
     for (uint32_t i = 0; i < protocols->count; i++) {
         struct view name = protocols->items[i].name;
         struct protocol_vote *vote = vote_find(group, name);
+        if (vote == NULL) vote = vote_new(group, name);
         if (vote == NULL) {
-            vote = mem_get(group->base.groups->mem, sizeof(*vote) + name.size);
-            if (vote == NULL) {
-                votes_remove(group, protocols, i);
-                return false;
-            }
-            (void)bytes_put((uint8_t *)(vote + 1), &vote->name, name);
-            list_append(&group->votes, &vote->link);
+            votes_remove(group, protocols, i);
+            return false;
         }
         vote->count++;
     }
@@ -136,7 +143,7 @@ struct view classic_select_protocol(struct classic_group *group)
         struct protocol_vote *vote = container_of(link, struct protocol_vote, link);
         if (vote->tally > 0 && (best == NULL || vote->tally > best->tally)) best = vote;
     }
-    return best == NULL ? VIEW_NULL : best->name;
+    return best == NULL ? VIEW_NULL : best->by_name.key;
 }
 
 /* ---- members --------------------------------------------------------------------------------- */
