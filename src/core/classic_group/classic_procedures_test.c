@@ -707,6 +707,25 @@ static void groups_of_other_kinds(void **state)
     }
 }
 
+static void rebalance_without_a_timeout_does_not_spin(void **state)
+{
+    struct teller *t = *state;
+    struct step step;
+    joins(t, 'A', (struct teller_wish){.instance = "a", .rebalance = -1});
+    for (t->now = 3000; t->ids['A'][0] == '\0'; t->now++) {
+        teller_begin(t, &step, 0);
+        if (groups_tick(t->groups, &step)) teller_commit(t, &step);
+    }
+    teller_begin(t, &step, 0);
+    assert_int_equal(group_force_rebalance(t->groups, &step, VIEW("g")), KAFKA_NONE);
+    int ticks = 0;
+    for (int64_t end = t->now + 1000; t->now < end; t->now++) {
+        teller_begin(t, &step, 0);
+        ticks += groups_tick(t->groups, &step);
+    }
+    assert_in_range(ticks, 1, 3);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, teller_setup, teller_teardown)
 
 int main(void)
@@ -734,6 +753,7 @@ int main(void)
         TEST(returning_static_member_has_its_own_session),
         TEST(static_members_stay_away),
         TEST(groups_of_other_kinds),
+        TEST(rebalance_without_a_timeout_does_not_spin),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

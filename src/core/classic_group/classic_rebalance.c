@@ -4,6 +4,8 @@
  * then removes the members that do not ask for their assignment. */
 #include "core/classic_group/classic_internal.h"
 
+#define JOIN_REPEAT_MIN_MS 500 /* A client may send a rebalance timeout of 0 or less. */
+
 static void complete_join(struct classic_group *group, struct step *step);
 
 static bool all_joined(const struct classic_group *group)
@@ -33,11 +35,11 @@ void classic_abort_syncs(struct classic_group *group, enum kafka_error error)
     }
 }
 
-static void join_timer_begin(struct classic_group *group)
+static void join_timer_begin(struct classic_group *group, int32_t min_ms)
 {
     group->initial_delay_ms = -1;
     group_timer_set(&group->base, &group->join_timer,
-                    group->base.groups->now_ms + rebalance_timeout_ms(group));
+                    group->base.groups->now_ms + MAX(rebalance_timeout_ms(group), min_ms));
 }
 
 void classic_prepare_rebalance(struct classic_group *group, struct step *step)
@@ -60,7 +62,7 @@ void classic_prepare_rebalance(struct classic_group *group, struct step *step)
     if (all_joined(group))
         complete_join(group, step);
     else
-        join_timer_begin(group);
+        join_timer_begin(group, 0);
 }
 
 void classic_rebalance(struct classic_group *group, struct step *step)
@@ -155,7 +157,8 @@ static void complete_join(struct classic_group *group, struct step *step)
             classic_member_remove(member, GROUP_EVENT_NOT_JOINED);
     }
     if (!leader_elect(group)) {
-        join_timer_begin(group); /* Only static members, and none has rejoined. */
+        /* Only static members, and none has rejoined. */
+        join_timer_begin(group, JOIN_REPEAT_MIN_MS);
         return;
     }
     if (group->base.members.count == 0) {
@@ -164,7 +167,8 @@ static void complete_join(struct classic_group *group, struct step *step)
     }
     if (!group_text_set(group->base.groups->mem, &group->protocol,
                         classic_select_protocol(group))) {
-        join_timer_begin(group); /* No memory: members wait for one more round. */
+        /* No memory: members wait for one more round. */
+        join_timer_begin(group, JOIN_REPEAT_MIN_MS);
         return;
     }
     generation_begin(group);
