@@ -4,6 +4,7 @@
  * arena->failed. */
 #include "core/group_conversion/conversion.h"
 
+#include "core/metadata/image.h"
 #include "gen/consumer_group_metadata_value.h"
 
 _Static_assert(sizeof(classic_protocol) ==
@@ -45,6 +46,17 @@ struct upgraded_member {
     struct consumer_current current;
 };
 
+/* The index of owners has a slot for each partition number up to the highest. */
+static void drop_unknown_partitions(const struct image *image, struct partition_set *set)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < set->count; i++) {
+        const struct image_topic *topic = image_topic_by_id(image, set->items[i].topic);
+        if (set->items[i].partition < topic->partition_count) set->items[kept++] = set->items[i];
+    }
+    set->count = kept;
+}
+
 /* False: its subscription or assignment is not that of a consumer, or there is no memory. */
 static bool upgrade_member(const struct classic_member *member,
                            struct arena *arena,
@@ -69,8 +81,11 @@ static bool upgrade_member(const struct classic_member *member,
                                        &subscription) != CONSUMER_PROTOCOL_OK)
         return false;
     conversion_set_classic(&out->metadata, arena, &spec, &subscription);
-    return consumer_protocol_assignment(arena, image, member->assignment, group->epoch,
-                                        &out->current.assigned) == CONSUMER_PROTOCOL_OK;
+    if (consumer_protocol_assignment(arena, image, member->assignment, group->epoch,
+                                     &out->current.assigned) != CONSUMER_PROTOCOL_OK)
+        return false;
+    drop_unknown_partitions(image, &out->current.assigned);
+    return true;
 }
 
 static bool upgrade(const struct group *classic, struct step *step, struct consumer_group *draft)

@@ -610,6 +610,16 @@ static void delayed_heartbeat_does_not_shorten_session(void **state)
     assert_int_equal(beat(rig, id, NULL, 3), KAFKA_UNKNOWN_MEMBER_ID);
 }
 
+static void upgrade_drops_partitions_that_do_not_exist(void **state)
+{
+    struct crig *rig = *state;
+    crig_topic(rig, "foo", 2);
+    const char *id = classic(
+        rig, rig_hex(&rig->arena, "0000 00000001 0003 666f6f 00000002 00000000 000fffff ffffffff"));
+    crig_join(rig, "M", "foo");
+    assert_non_null(strstr(with_a(rig, id), "7 A foo 0; 6 e1 t0; 8 A 1<1 STABLE foo 0@1;"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -634,6 +644,7 @@ int main(void)
         CASE(static_downgrade),
         CASE(downgrade_without_memory),
         CASE(empty_makes_way),
+        CASE(upgrade_drops_partitions_that_do_not_exist),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
