@@ -279,7 +279,22 @@ static void add_update(const struct share_states *all,
     add_record(step, group_of(entry), entry->key, &wire_share_update_value, &value);
 }
 
-static const char *invalid_reason(const struct share_request *in, const struct entry *entry)
+/* A snapshot that exceeds a record batch would stop the cleanup of the whole log. */
+static bool grows_too_large(struct arena *arena,
+                            const struct entry *entry,
+                            const struct share_state *write)
+{
+    int32_t stored = entry->now.state_batches.count;
+    if (stored + 2 * write->state_batches.count <= SHARE_BATCHES_MAX) return false;
+    struct share_batches merged =
+        share_batches_merge(arena, BATCHES(&entry->now), write->state_batches,
+                            MAX(entry->now.start_offset, write->start_offset));
+    return merged.count > MAX(stored, SHARE_BATCHES_MAX);
+}
+
+static const char *invalid_reason(struct arena *arena,
+                                  const struct share_request *in,
+                                  const struct entry *entry)
 {
     const struct share_state *state = &in->state;
     bool write = in->operation == SHARE_WRITE;
@@ -291,7 +306,9 @@ static const char *invalid_reason(const struct share_request *in, const struct e
     if (entry == NULL)
         return "The share partition is not initialized; a member must first subscribe to the topic.";
     if (state->state_batches.count > SHARE_BATCHES_MAX) return "There are too many state batches.";
-    return share_batches_valid(state->state_batches) ? NULL : "A state batch is out of range.";
+    if (!share_batches_valid(state->state_batches)) return "A state batch is out of range.";
+    return write && grows_too_large(arena, entry, state) ? "There are too many state batches."
+                                                         : NULL;
 }
 
 static bool started_afresh(const struct entry *entry, const struct share_request *in)
@@ -364,7 +381,8 @@ struct share_state share_states_decide(struct share_states *all,
     struct share_state out = {.key = in->state.key,
                               .start_offset = -1,
                               .delivery_complete_count = -1,
-                              .error_message = view_of_string(invalid_reason(in, entry))};
+                              .error_message =
+                                  view_of_string(invalid_reason(step->arena, in, entry))};
     out.error_code =
         (int16_t)(out.error_message.null ? validate(all, in, entry) : KAFKA_INVALID_REQUEST);
     if (out.error_code == KAFKA_NONE && in->operation == SHARE_INITIALIZE &&

@@ -238,12 +238,37 @@ static void a_leader_that_is_ahead_of_the_state_is_fenced(void **state)
     crig_teardown(state);
 }
 
+static void writes_do_not_add_up_beyond_the_limit_of_batches(void **state)
+{
+    struct world w;
+    begin(&w, state, 0);
+    struct share_request write = request_for(SHARE_WRITE, 0);
+    share_batch *batches = arena_get(&w.rig->arena, (SHARE_BATCHES_MAX + 1) * sizeof(*batches));
+    struct step step;
+    for (int64_t i = 0; i <= SHARE_BATCHES_MAX; i++)
+        batches[i].first_offset = batches[i].last_offset = 2 * i;
+    run(&w, request_for(SHARE_INITIALIZE, 0));
+    write.state.state_batches = (struct share_batches){batches, SHARE_BATCHES_MAX};
+    crig_begin(w.rig, &step, 0);
+    assert_int_equal(share_states_decide(&w.live, &step, &write).error_code, KAFKA_NONE);
+    commit(&w, &step);
+
+    write.state.state_batches = (struct share_batches){&batches[SHARE_BATCHES_MAX], 1};
+    crig_begin(w.rig, &step, 0);
+    assert_int_equal(share_states_decide(&w.live, &step, &write).error_code, KAFKA_INVALID_REQUEST);
+    write.state.start_offset = 1;
+    assert_int_equal(share_states_decide(&w.live, &step, &write).error_code, KAFKA_NONE);
+    release(&w.live);
+    crig_teardown(state);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(any_pruned_or_compacted_log_loads),
         cmocka_unit_test(a_leader_from_before_an_initialization_is_fenced),
         cmocka_unit_test(a_leader_that_is_ahead_of_the_state_is_fenced),
+        cmocka_unit_test(writes_do_not_add_up_beyond_the_limit_of_batches),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
