@@ -262,7 +262,7 @@ enum quorum_answer quorum_fetch_snapshot(struct quorum *quorum,
 static int16_t check_sender(const struct quorum *q, int32_t id, int32_t epoch)
 {
     if (epoch < q->epoch) return KAFKA_FENCED_LEADER_EPOCH;
-    return id < 0 || !quorum_epoch_plausible(q, epoch) ? KAFKA_INVALID_REQUEST : KAFKA_NONE;
+    return id < 0 || !quorum_request_epoch_plausible(q, epoch) ? KAFKA_INVALID_REQUEST : KAFKA_NONE;
 }
 
 /* Is the request meant for this node and this directory? */

@@ -543,6 +543,41 @@ static void test_voters(void **unused)
     rig_close(rig);
 }
 
+static int16_t add_voter_at(struct quorum_endpoint first, struct quorum_endpoint second)
+{
+    struct rig rig;
+    struct add_raft_voter_request_listener listeners[] = {
+        {.name = first.name,  .host = first.host,  .port = first.port },
+        {.name = second.name, .host = second.host, .port = second.port},
+    };
+    struct add_raft_voter_request in = {
+        .cluster_id = CLUSTER,
+        .voter_id = 2,
+        .voter_directory_id = {{9}},
+        .listeners = { listeners,  2}
+    };
+    struct add_raft_voter_response out = {0};
+    rig_open(&rig);
+    quorum_add_voter(rig.quorum, &in, &out);
+    rig_close(&rig);
+    return out.error_code;
+}
+
+static void test_new_voter_endpoints(void **state)
+{
+    static const uint8_t text[INT16_MAX];
+    const struct view longest = view_of(text, sizeof(text));
+    const struct quorum_endpoint own = {VIEW("CONTROLLER"), VIEW("localhost"), 9094};
+    const struct quorum_endpoint leader = {VIEW("CONTROLLER"), VIEW("localhost"), 9093};
+    const struct quorum_endpoint other = {VIEW("OTHER"), VIEW("localhost"), 9095};
+    assert_int_equal(add_voter_at(own, other), KAFKA_NONE);
+    assert_int_equal(add_voter_at(leader, other), KAFKA_INVALID_REQUEST);
+    assert_int_equal(add_voter_at(own, (struct quorum_endpoint){longest, other.host, 1}),
+                     KAFKA_INVALID_REQUEST);
+    assert_int_equal(add_voter_at(own, (struct quorum_endpoint){other.name, longest, 1}),
+                     KAFKA_INVALID_REQUEST);
+}
+
 /* The observer catches up, and then sends `report` in a Fetch that bypasses its log. */
 static bool addition_is_refused(struct view report)
 {
@@ -581,7 +616,7 @@ int main(void)
         cmocka_unit_test(test_vote),           cmocka_unit_test(test_fetch_diverging),
         cmocka_unit_test(test_begin),          cmocka_unit_test(test_snapshot),
         cmocka_unit_test(test_describe),       cmocka_unit_test(test_voters),
-        cmocka_unit_test(test_new_voter_disk),
+        cmocka_unit_test(test_new_voter_disk), cmocka_unit_test(test_new_voter_endpoints),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -16,9 +16,10 @@
 #include "gen/update_raft_voter_response.h"
 #include "gen/vote_request.h"
 
-#define LISTENERS_MAX 16
-#define RETRY_LATER   "the voter set cannot be changed yet; retry later"
-#define NO_MEMORY     "the controller is out of memory"
+#define LISTENERS_MAX       16
+#define LISTENER_NAME_BYTES 255u
+#define RETRY_LATER         "the voter set cannot be changed yet; retry later"
+#define NO_MEMORY           "the controller is out of memory"
 
 struct verdict {
     int16_t error;
@@ -204,9 +205,13 @@ void quorum_change_probed(struct quorum *q, const struct api_versions_response *
 
 static bool is_complete(const struct quorum *q, const struct quorum_voter *voter)
 {
-    const struct quorum_endpoint *endpoint = quorum_voter_endpoint(voter, quorum_listener(q));
-    return voter->id >= 0 && !uuid_is_zero(voter->directory) && endpoint != NULL &&
-           endpoint->host.size <= QUORUM_HOST_BYTES;
+    /* The whole voter set is one record, which must fit into a batch. */
+    for (uint32_t i = 0; i < voter->endpoint_count; i++)
+        if (voter->endpoints[i].name.size > LISTENER_NAME_BYTES ||
+            voter->endpoints[i].host.size > QUORUM_HOST_BYTES)
+            return false;
+    return voter->id >= 0 && !uuid_is_zero(voter->directory) &&
+           quorum_voter_endpoint(voter, quorum_listener(q)) != NULL;
 }
 
 /* `invalid` says what the request lacks, or is null. */
@@ -239,6 +244,11 @@ static struct verdict add_voter(struct quorum *q, const struct add_raft_voter_re
         return REJECT(DUPLICATE_VOTER, "a voter with this id already exists");
     if (set->count == QUORUM_VOTERS_MAX)
         return REJECT(INVALID_REQUEST, "a quorum can have at most 32 voters");
+    /* The probe would succeed, but the voter could never be asked for its vote. */
+    if (quorum_same_address(quorum_voter_endpoint(&voter, quorum_listener(q)),
+                            quorum_self(q)->endpoints))
+        return REJECT(INVALID_REQUEST,
+                      "the endpoint is the leader's; use the new voter's controller listener");
     verdict = begin(q, VOTERS_PROBING, set_with(q, set, voter.id, &voter), true);
     q->change.ack_on_append = !in->ack_when_committed;
     return verdict;

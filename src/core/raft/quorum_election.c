@@ -8,9 +8,12 @@
 #include "gen/vote_request.h"
 
 #define HAND_OVER_MAX_MS  5000
-#define EPOCH_HIGH        (1 << 30)
-#define EPOCH_HIGH_STEP   1000
 #define TURNS_PER_TIMEOUT 5
+
+/* From these epochs on, another node can raise this node's epoch only in small steps. */
+#define REQUEST_EPOCH_HIGH  (1 << 30)
+#define RESPONSE_EPOCH_HIGH (3 << 29)
+#define RESPONSE_EPOCH_STEP 1000
 
 /* Uniform in [timeout, 2 * timeout) from now. */
 static int64_t election_deadline(struct quorum *q, const struct quorum_event *event)
@@ -132,9 +135,14 @@ void quorum_forget_epoch(struct quorum *q, const struct quorum_event *event)
 
 /* ---- what other nodes report ----------------------------------------------------------------- */
 
-bool quorum_epoch_plausible(const struct quorum *q, int32_t epoch)
+bool quorum_request_epoch_plausible(const struct quorum *q, int32_t epoch)
 {
-    return epoch < EPOCH_HIGH || epoch - q->epoch <= EPOCH_HIGH_STEP;
+    return epoch < REQUEST_EPOCH_HIGH || epoch <= q->epoch || epoch - 1 <= q->persisted_epoch;
+}
+
+bool quorum_response_epoch_plausible(const struct quorum *q, int32_t epoch)
+{
+    return epoch < RESPONSE_EPOCH_HIGH || epoch - q->epoch <= RESPONSE_EPOCH_STEP;
 }
 
 /* From the claim, else from the voter set. */

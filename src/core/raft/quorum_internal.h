@@ -156,6 +156,12 @@ static inline struct view quorum_listener(const struct quorum *q)
     return quorum_self(q)->endpoints[0].name;
 }
 
+static inline bool quorum_same_address(const struct quorum_endpoint *a,
+                                       const struct quorum_endpoint *b)
+{
+    return a->port == b->port && view_equal(a->host, b->host);
+}
+
 static inline uint32_t quorum_count_bits(uint64_t bits)
 {
     uint32_t count = 0;
@@ -198,8 +204,13 @@ struct quorum_claim {
     uint16_t port;
 };
 
-/* False for an epoch so far ahead that it would use up the 31 bits. */
-bool quorum_epoch_plausible(const struct quorum *q, int32_t epoch);
+/* False for an epoch so far ahead that it could use up the 31 bits. In the upper half of the range,
+ * requests advance by one epoch for each sync of quorum-state, as elections do. */
+bool quorum_request_epoch_plausible(const struct quorum *q, int32_t epoch);
+
+/* The same for a response. The limit is much higher, so that a new or returning node can follow a
+ * quorum whose epoch a request has raised. */
+bool quorum_response_epoch_plausible(const struct quorum *q, int32_t epoch);
 
 /* Change role as the claim requires. False, without a change, if it names a second leader. */
 bool quorum_learn(struct quorum *q, const struct quorum_event *event, struct quorum_claim claim);

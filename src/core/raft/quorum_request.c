@@ -35,11 +35,6 @@ static bool address_to(const struct quorum *q,
     return true;
 }
 
-static bool same_address(const struct quorum_endpoint *a, const struct quorum_endpoint *b)
-{
-    return a->port == b->port && view_equal(a->host, b->host);
-}
-
 /* The bootstrap servers and the voters in turn, without this node and the leader that failed. */
 static bool address_discovery(struct quorum *q, struct quorum_request *out)
 {
@@ -51,8 +46,8 @@ static bool address_discovery(struct quorum *q, struct quorum_request *out)
                         i < servers->count ? &servers->voters[i] : &set->voters[i - servers->count],
                         out))
             continue;
-        if (q->is_voter && same_address(&out->to, quorum_self(q)->endpoints)) continue;
-        if (!q->cluster_confirmed || !same_address(&out->to, &q->leader)) return true;
+        if (q->is_voter && quorum_same_address(&out->to, quorum_self(q)->endpoints)) continue;
+        if (!q->cluster_confirmed || !quorum_same_address(&out->to, &q->leader)) return true;
     }
     return false;
 }

@@ -290,7 +290,7 @@ static int16_t learn_from(struct quorum *q,
     if (!q->is_voter && event->now_ms < q->refused.retry_ms &&
         quorum_is_refused(q, summary.claim.epoch, summary.claim.leader_id))
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
-    if (summary.claim.epoch < q->epoch || !quorum_epoch_plausible(q, summary.claim.epoch))
+    if (summary.claim.epoch < q->epoch || !quorum_response_epoch_plausible(q, summary.claim.epoch))
         return summary.error != KAFKA_NONE ? summary.error : KAFKA_UNKNOWN_LEADER_EPOCH;
     return quorum_learn(q, event, summary.claim) ? summary.error : KAFKA_INCONSISTENT_VOTER_SET;
 }

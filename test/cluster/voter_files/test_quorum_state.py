@@ -4,7 +4,7 @@ import json
 import pytest
 from nodes import Cluster, wait_for
 
-INCONSISTENT_VOTER_SET = 94
+INVALID_REQUEST, INCONSISTENT_VOTER_SET = 42, 94
 
 
 def ask_quorum(node, api, version, partition):
@@ -44,3 +44,21 @@ def test_a_broker_ignores_an_epoch_that_its_log_does_not_have():
         wait_for("the first fetch", lambda: "UNKNOWN_LEADER_EPOCH" in broker.output() or broker.ready())
         assert "UNKNOWN_LEADER_EPOCH" not in broker.output()
         cluster.create_topic("t", replicas=1)
+
+
+def vote(node, epoch):
+    return ask_quorum(node, "Vote", 2, {"ReplicaEpoch": epoch, "ReplicaId": 7})["ErrorCode"]
+
+
+def test_all_nodes_follow_after_the_highest_epoch_that_a_request_can_set():
+    with Cluster(combined=["dohle"] * 3, brokers=["dohle"]) as cluster:
+        cluster.start()
+        cluster[3].stop()
+        assert vote(cluster[1], (1 << 30) - 1) == 0
+        wait_for("an election", lambda: (cluster.quorum() or {}).get("LeaderEpoch", 0) >= 1 << 30)
+        assert vote(cluster[1], (1 << 30) + 500) == INVALID_REQUEST
+        cluster[3].start()
+        cluster.create_topic("t")
+        cluster.active_controller().stop()
+        wait_for("the next election", cluster.quorum)
+        cluster.create_topic("u")
