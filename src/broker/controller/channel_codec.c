@@ -15,15 +15,19 @@
 #include "gen/tags/login_groups.h"
 #include "wire/walk.h"
 
-/* `prefix`, then the message. Null without memory. */
+/* `prefix`, then the message. Null without memory, or if it cannot be encoded; the arena has then
+ * failed. */
 static struct view encode_after(struct arena *arena,
                                 struct view prefix,
                                 const struct wire_form *form,
                                 const void *message)
 {
     size_t size = prefix.size + wire_size(form, message);
-    uint8_t *bytes = arena_take(arena, size);
-    if (bytes == NULL) return VIEW_NULL;
+    uint8_t *bytes = size < WIRE_UNENCODABLE ? arena_take(arena, size) : NULL;
+    if (bytes == NULL) {
+        arena->failed = true;
+        return VIEW_NULL;
+    }
     if (prefix.size > 0) memcpy(bytes, prefix.data, prefix.size);
     (void)wire_encode(form, message, bytes + prefix.size, NULL, 0, NULL);
     return view_of(bytes, (uint32_t)size);

@@ -1,11 +1,11 @@
 /* controller.c - see controller.h.
  *
- * Calls are decided one after the other as they come. The records of a step are appended to the
- * metadata log as one batch and applied to the controller's own image; when the batch is durable
+ * Calls are decided one after the other as they come. The records of a step are applied to the
+ * controller's own image and appended to the metadata log as one batch; when the batch is durable
  * the quorum's high watermark passes it, it is applied to the broker's image, and the call is
  * answered. What the log does not take for lack of space or memory is refused, what there is no
- * memory to apply is tried again (controller_append.c). A failed directory or a record that does
- * not hold ends the control part: what the log holds is then not known, and a restart reads it. */
+ * memory to apply is tried again (controller_append.c). A failed directory
+ * ends the control part: what the log holds is then not known, and a restart reads it. */
 #include "broker/controller/controller.h"
 
 #include <errno.h>

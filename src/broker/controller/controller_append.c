@@ -4,8 +4,11 @@
  * periodic work is put off. So a full disk or a lack of memory stops changes of the metadata, and
  * nothing else, for as long as it lasts. What may give room back uses the directory's last room
  * (log_append.last_room). A batch that is in the log and that there is no memory to apply is
- * applied before anything else is decided (controller_retry_unapplied). What is not one of these
- * (the directory has failed, a record that does not hold) ends the control part. */
+ * applied before anything else is decided (controller_retry_unapplied). A failed directory
+ * ends the control part.
+ *
+ * A record that cannot be decoded or applied would stop every node, at every start. So a step is
+ * checked and applied before it is appended, and an invalid one fails only its request. */
 #include <errno.h>
 
 #include "broker/controller/controller_inside.h"
@@ -73,7 +76,7 @@ void controller_retry_unapplied(struct controller *c)
 static bool result_passes(int result)
 {
     return result == LOG_E_FULL || result == LOG_E_BUSY || result == LOG_E_MEMORY ||
-           result == LOG_E_SEGMENT;
+           result == LOG_E_SEGMENT || result == LOG_E_INVALID;
 }
 
 static const char *log_dir_path(const struct controller *c)
@@ -145,26 +148,42 @@ static bool grows_too_big(const struct controller *c, const struct step *step, i
     return MAX(mem_used(mem) + need, restart) > mem->limit_bytes - mem->limit_bytes / 8;
 }
 
-int controller_commit_step(struct controller *c, const struct step *step, int how)
+/* The steps validate their requests, so this is a bug, and is logged as an error. */
+static int refuse_invalid(const struct controller *c, const char *fault)
+{
+    say(c->node->say, SAY_ERROR, SAY_IN_CONTROLLER,
+        "a metadata change was rejected, because it would have written %s", fault);
+    return LOG_E_INVALID;
+}
+
+/* As raft_append(). Unless the result is LOG_OK, the caller must take the step back. */
+static int apply_and_append(struct controller *c, const struct step *step, int how)
 {
     struct raft_appended appended = {0};
-    if (step->record_count == 0) return LOG_OK;
-    int result = grows_too_big(c, step, how)
-                     ? LOG_E_MEMORY
-                     : raft_append(controller_raft(c), step, how, &appended);
-    if (result == -EMFILE || result == -ENFILE || result == -ENOMEM) result = LOG_E_BUSY;
-    if (result == LOG_OK) {
-        if (c->refused_for == LOG_E_MEMORY) refused_end(c);
-        switch (cluster_apply(c->cluster, step, appended.base_offset)) {
-        case IMAGE_OK: break;
-        case IMAGE_E_MEMORY:
-            c->unapplied = buf_hold(appended.batch);
-            apply_later(c);
-            break;
-        case IMAGE_E_FAULT: raft_fail(controller_raft(c), INVALID_RECORD); break;
-        }
-        return LOG_OK;
+    int64_t base = controller_log_end(c);
+    if (!step->arena->failed && !step_encodable(step))
+        return refuse_invalid(c, "a record that cannot be encoded");
+    if (step->arena->failed || grows_too_big(c, step, how)) return LOG_E_MEMORY;
+    enum image_result applied = cluster_apply_records(c->cluster, step, base);
+    if (applied == IMAGE_E_FAULT) return refuse_invalid(c, image_fault(cluster_image(c->cluster)));
+    int result = raft_append(controller_raft(c), step, how, &appended);
+    if (result != LOG_OK) return result;
+    assert(appended.base_offset == base);
+    if (c->refused_for == LOG_E_MEMORY) refused_end(c);
+    if (applied == IMAGE_OK) {
+        cluster_applied(c->cluster);
+    } else {
+        c->unapplied = buf_hold(appended.batch);
+        apply_later(c);
     }
+    return LOG_OK;
+}
+
+int controller_commit_step(struct controller *c, const struct step *step, int how)
+{
+    int result = step->record_count == 0 ? LOG_OK : apply_and_append(c, step, how);
+    if (result == LOG_OK) return LOG_OK;
+    if (result == -EMFILE || result == -ENFILE || result == -ENOMEM) result = LOG_E_BUSY;
     cluster_refused(c->cluster, step);
     if (!result_passes(result)) {
         raft_fail(controller_raft(c), raft_error_text(result));
@@ -185,6 +204,7 @@ int16_t controller_refused_error(int result)
     switch (result) {
     case LOG_E_FULL: return KAFKA_KAFKA_STORAGE_ERROR;
     case LOG_E_MEMORY: return KAFKA_REQUEST_TIMED_OUT;
+    case LOG_E_INVALID: return KAFKA_INVALID_REQUEST;
     default: return KAFKA_UNKNOWN_SERVER_ERROR;
     }
 }
@@ -197,6 +217,8 @@ static struct view refused_words(int16_t error)
             "the metadata log directory is full; nothing was changed; free disk space and retry");
     case KAFKA_REQUEST_TIMED_OUT:
         return VIEW("the controller is out of memory; nothing was changed; raise dohle.memory.max");
+    case KAFKA_INVALID_REQUEST:
+        return VIEW("the request would write an invalid metadata record; nothing was changed");
     default:
         return VIEW(
             "too many metadata records for one batch; nothing was changed; split the request");

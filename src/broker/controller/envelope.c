@@ -16,6 +16,7 @@
 #include "gen/request_header.h"
 #include "gen/response_header.h"
 #include "gen/tags/login_groups.h"
+#include "wire/repair.h"
 
 /* What authorization, quotas and the audit log read of a request. */
 struct origin {
@@ -137,14 +138,17 @@ static void envelope_done(struct controller_call *call, int16_t error)
         wire_form(envelope->client.api->response, envelope->client.version);
     struct response_header header = {.correlation_id = envelope->correlation_id,
                                      .tags = VIEW_EMPTY};
-    size_t head_bytes = wire_size(head, &header), body_bytes = wire_size(body, call->out);
-    uint8_t *bytes = broker_array(request, head_bytes + body_bytes, 1);
+    const void *out = wire_repair_lengths(body, call->out, &request->arena);
+    size_t head_bytes = wire_size(head, &header);
+    size_t body_bytes = out != NULL ? wire_size(body, out) : WIRE_UNENCODABLE;
+    uint8_t *bytes =
+        body_bytes < WIRE_UNENCODABLE ? broker_array(request, head_bytes + body_bytes, 1) : NULL;
     if (bytes == NULL) {
         envelope_end(envelope, KAFKA_UNKNOWN_SERVER_ERROR);
         return;
     }
     (void)wire_encode(head, &header, bytes, NULL, 0, NULL);
-    (void)wire_encode(body, call->out, bytes + head_bytes, NULL, 0, NULL);
+    (void)wire_encode(body, out, bytes + head_bytes, NULL, 0, NULL);
     envelope->response->response_data = view_of(bytes, (uint32_t)(head_bytes + body_bytes));
     envelope_end(envelope, KAFKA_NONE);
 }

@@ -173,7 +173,9 @@ void cluster_applied(struct cluster *cluster)
     cluster->ending = NULL;
 }
 
-enum image_result cluster_apply(struct cluster *cluster, const struct step *step, int64_t base)
+enum image_result cluster_apply_records(struct cluster *cluster,
+                                        const struct step *step,
+                                        int64_t base)
 {
     for (uint32_t i = 0; i < step->record_count; i++) {
         enum image_result result = image_apply(cluster->image, &step->records[i], base + i, base);
@@ -181,8 +183,14 @@ enum image_result cluster_apply(struct cluster *cluster, const struct step *step
         image_undo(cluster->image, base);
         return result;
     }
-    cluster_applied(cluster);
     return IMAGE_OK;
+}
+
+enum image_result cluster_apply(struct cluster *cluster, const struct step *step, int64_t base)
+{
+    enum image_result result = cluster_apply_records(cluster, step, base);
+    if (result == IMAGE_OK) cluster_applied(cluster);
+    return result;
 }
 
 void cluster_commit(struct cluster *cluster, int64_t offset)

@@ -91,19 +91,26 @@ void cluster_set_kraft_version(struct cluster *cluster, int16_t level);
 /* Apply a step's records, appended from `base` on. The only way that logged state changes once
  * active. IMAGE_OK. IMAGE_E_MEMORY: nothing of the step is applied, though the batch is in the log;
  * before the next step the owner applies it to the image with image_apply(), and calls
- * cluster_applied(). IMAGE_E_FAULT: the same, but the owner resigns. */
+ * cluster_applied(). IMAGE_E_FAULT: nothing is applied, and no node can apply this batch. */
 MUST_USE enum image_result cluster_apply(struct cluster *cluster,
                                          const struct step *step,
                                          int64_t base);
 void cluster_applied(struct cluster *cluster);
 
+/* The same without cluster_applied(), for an owner that applies a step before it appends it, so
+ * that an invalid record never reaches the log. If the append fails, cluster_refused() undoes it.
+ */
+MUST_USE enum image_result cluster_apply_records(struct cluster *cluster,
+                                                 const struct step *step,
+                                                 int64_t base);
+
 /* The high watermark is `offset`. / Batches from `offset` on are lost. */
 void cluster_commit(struct cluster *cluster, int64_t offset);
 void cluster_undo(struct cluster *cluster, int64_t offset);
 
-/* The log took none of the step's records (no space, no memory): nothing of the image has changed,
- * and what the step noted in soft state is taken back. What it was to do is due again: by the
- * caller that asks again, or in the next cluster_tick(), which the owner puts off. */
+/* The log took none of the step's records (no space, no memory, an invalid one): what the step
+ * changed in the image and noted in soft state is taken back. What it was to do is due again: by
+ * the caller that asks again, or in the next cluster_tick(), which the owner puts off. */
 void cluster_refused(struct cluster *cluster, const struct step *step);
 
 /* ---- becoming and being active --------------------------------------------------------------- */
