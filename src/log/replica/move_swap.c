@@ -324,7 +324,7 @@ static void swap_done(struct io_op *op)
         return;
     }
     const char *name = strrchr(paths->aside.text, '/') + 1;
-    int64_t at_ms = io_now_ms(logs->io) + log->config.file_delete_delay_ms;
+    int64_t at_ms = log_after_ms(io_now_ms(logs->io), log->config.file_delete_delay_ms);
     if (!paths->bare && !log_removal_add(old, name, at_ms, log_size_bytes(log)))
         logs->retry = true; /* The next start finds it. */
     log_report_removal(log, LOG_REMOVAL_MOVED, log->local_start, log->end, NULL);
