@@ -322,7 +322,8 @@ int64_t quota_mutate(struct quota *quota,
     if (bucket == NULL) return 0;
     const struct quota_window *window = window_of(quota, QUOTA_MUTATION);
     double full = (double)window->count * (double)window->sample_ms / 1000 * limit;
-    if (bucket->tokens_ms >= 0)
+    /* An infinite limit times no elapsed time would not be a number. */
+    if (bucket->tokens_ms >= 0 && use->now_ms > bucket->tokens_ms)
         bucket->tokens += limit * (double)(use->now_ms - bucket->tokens_ms) / 1000;
     if (bucket->tokens_ms < 0 || bucket->tokens > full) bucket->tokens = full;
     bucket->tokens_ms = use->now_ms;

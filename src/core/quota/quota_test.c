@@ -230,6 +230,20 @@ static void test_tokens(void **unused)
     rig_close(&rig);
 }
 
+static void test_infinite_mutation_rate(void **unused)
+{
+    (void)unused;
+    struct rig rig;
+    bool allowed;
+    rig_open(&rig);
+    limit(&rig, QUOTA_MUTATION, "u", NULL, __builtin_inf());
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(mutate(&rig, 20, 1000, true, &allowed), 0);
+        assert_true(allowed);
+    }
+    rig_close(&rig);
+}
+
 /* Idle buckets go; without memory for a bucket nobody waits and nothing breaks. */
 static void tell(void *context, const struct quota_told *told)
 {
@@ -305,6 +319,7 @@ int main(void)
         cmocka_unit_test(test_change),
         cmocka_unit_test(test_short_waits),
         cmocka_unit_test(test_tokens),
+        cmocka_unit_test(test_infinite_mutation_rate),
         cmocka_unit_test(test_told),
         cmocka_unit_test(test_memory),
         cmocka_unit_test(test_idle_buckets_expire_without_new_clients),
