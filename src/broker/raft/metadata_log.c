@@ -176,44 +176,41 @@ int metadata_batches_read(struct mem *mem, struct view bytes, const struct metad
     return scan.fault == RECORD_OK ? 0 : -EBADMSG;
 }
 
-/* The whole file in memory of `mem`; the caller gives it back. */
-static int file_read(struct io *io, const char *path, struct view *out)
+/* An incomplete batch at the end is left out, unless its header is invalid. */
+static int file_batches_read(struct scan *scan, const struct metadata_reader *reader)
 {
-    struct io_file *file;
-    int result = io_disk_open(io, path, IO_OPEN_READ, &file);
-    if (result != 0) return result;
-    int64_t size = io_disk_size(io, file);
-    *out = VIEW_EMPTY;
-    if (size > METADATA_CHECKPOINT_BYTES_MAX) size = -EFBIG;
-    uint8_t *bytes = size > 0 ? mem_get(io_mem(io), (size_t)size) : NULL;
-    int64_t got =
-        size > 0 ? bytes == NULL ? -ENOMEM : io_disk_read(io, file, bytes, (size_t)size, 0) : size;
-    io_disk_close(io, file);
-    if (got < 0 || got != size) {
-        mem_put(io_mem(io), bytes, size > 0 ? (size_t)size : 0);
-        return got < 0 ? (int)got : -EIO;
+    enum scan_result next;
+    while ((next = scan_next(scan)) == SCAN_BATCH) {
+        struct view batch = scan_batch(scan);
+        int result =
+            batch.null ? (int)scan->error : metadata_batches_read(scan->mem, batch, reader);
+        if (result != 0) return result;
     }
-    *out = view_of(bytes, (uint32_t)size);
-    return 0;
+    if (next == SCAN_FAILED) return (int)scan->error;
+    if (next != SCAN_PART) return next == SCAN_BAD ? -EBADMSG : 0;
+    struct view head =
+        scan_peek(scan, (uint32_t)MIN(scan->end - scan->at, (uint64_t)BATCH_HEADER_BYTES));
+    return head.null ? (int)scan->error : metadata_batches_read(scan->mem, head, reader);
 }
 
-static void file_free(struct io *io, struct view bytes)
-{
-    if (bytes.size > 0) mem_put(io_mem(io), (void *)(uintptr_t)bytes.data, bytes.size);
-}
-
+/* One batch at a time, because the images that a snapshot becomes may fill the memory. */
 int metadata_file_read(struct io *io,
                        const char *dir,
                        const char *name,
                        const struct metadata_reader *reader)
 {
     char path[METADATA_PATH_BYTES];
-    struct view bytes;
+    struct io_file *file;
     int result = path_of(path, dir, name);
-    if (result == 0) result = file_read(io, path, &bytes);
+    if (result == 0) result = io_disk_open(io, path, IO_OPEN_READ, &file);
     if (result != 0) return result;
-    result = metadata_batches_read(io_mem(io), bytes, reader);
-    file_free(io, bytes);
+    int64_t size = io_disk_size(io, file);
+    struct scan scan;
+    scan_begin(&scan, io, io_mem(io), SCAN_WINDOW_LARGE);
+    scan_seek(&scan, file, 0, (uint64_t)MAX(size, 0));
+    result = size < 0 ? (int)size : file_batches_read(&scan, reader);
+    scan_end(&scan);
+    io_disk_close(io, file);
     return result;
 }
 

@@ -13,7 +13,7 @@
 #include "record/sink.h"
 
 #define METADATA_PATH_BYTES           4096u
-#define METADATA_CHECKPOINT_BYTES_MAX (1u << 30)
+#define METADATA_CHECKPOINT_BYTES_MAX (1u << 30) /* Of one that is fetched. */
 
 /* One checkpoint's name. */
 struct metadata_checkpoint {
