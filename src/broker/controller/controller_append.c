@@ -12,6 +12,7 @@
 #include <errno.h>
 
 #include "broker/controller/controller_inside.h"
+#include "gen/config_record.h"
 #include "gen/create_topics_response.h"
 #include "gen/partition_record.h"
 #include "gen/problems.h"
@@ -20,6 +21,13 @@
 
 #define RECORD_BYTES 1024u /* Of memory that a record takes: a replica and its log, */
 #define IMAGE_BYTES  512u  /* and its place in the image of a shard. */
+
+/* A large record costs copies of its bytes instead: in each shard's image and ACL index, and in the
+ * controller's image, the encoder and the batch. */
+#define SHARD_COPIES      2u
+#define CONTROLLER_COPIES 4u
+
+#define RESERVE_RECORD_BYTES 4096u /* A larger record never uses the last eighth of the memory. */
 
 #define RESTART_BYTES 1024u /* Per partition, for the leader elections of a restart. */
 
@@ -137,14 +145,33 @@ static uint64_t restart_bytes(const struct controller *c, const struct step *ste
            (partitions + topics) * c->node->count * IMAGE_BYTES;
 }
 
+/* Whether a record may be needed to keep the cluster running, or to give room back. */
+static bool may_use_reserve(const struct step_part *record, size_t size_bytes)
+{
+    if (record->message != &wire_config_record) return size_bytes <= RESERVE_RECORD_BYTES;
+    const struct config_record *config = record->value;
+    bool of_logs = config->resource_type == IMAGE_RESOURCE_TOPIC ||
+                   config->resource_type == IMAGE_RESOURCE_BROKER;
+    return config->value.null || (of_logs && size_bytes <= RESERVE_RECORD_BYTES);
+}
+
 /* Does the metadata grow into the last eighth of a bounded memory? What is in the log must be
  * applied by all shards, and their replicas made; and who deletes a topic needs memory too. */
 static bool grows_too_big(const struct controller *c, const struct step *step, int how)
 {
     const struct mem *mem = c->node->mem;
-    if (mem->limit_bytes == 0 || (how & APPEND_LAST_ROOM) != 0) return false;
-    uint64_t need = (uint64_t)step->record_count * (RECORD_BYTES + c->node->count * IMAGE_BYTES);
-    uint64_t restart = restart_bytes(c, step);
+    if (mem->limit_bytes == 0) return false;
+    bool has_reserve = (how & APPEND_LAST_ROOM) != 0;
+    uint64_t shard_copies = (uint64_t)c->node->count * SHARD_COPIES, need = 0;
+    for (uint32_t i = 0; i < step->record_count; i++) {
+        size_t size_bytes = step_encoded_size(&step->records[i].value);
+        if (has_reserve && may_use_reserve(&step->records[i].value, size_bytes)) continue;
+        need += MAX(RECORD_BYTES + (uint64_t)c->node->count * IMAGE_BYTES,
+                    size_bytes * (CONTROLLER_COPIES + shard_copies));
+    }
+    if (need == 0) return false;
+    need += raft_unpublished_bytes(controller_raft(c)) * shard_copies;
+    uint64_t restart = has_reserve ? 0 : restart_bytes(c, step);
     return MAX(mem_used(mem) + need, restart) > mem->limit_bytes - mem->limit_bytes / 8;
 }
 

@@ -121,6 +121,9 @@ struct quorum *raft_quorum(const struct raft *raft);
 /* The log is committed below this offset. The images are ahead of it after a bypass (quorum.h). */
 int64_t raft_committed(const struct raft *raft);
 
+/* The size of the batches in memory that have not been given to the shards yet. */
+uint64_t raft_unpublished_bytes(const struct raft *raft);
+
 /* Storage for the argument of a call to the quorum. */
 struct raft_event {
     struct quorum_log log;

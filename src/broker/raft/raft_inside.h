@@ -27,6 +27,7 @@ enum raft_state {
 struct raft_batches {
     struct list link;
     struct buf *buf;
+    uint32_t size_bytes; /* As counted in `unpublished_bytes`. */
     int64_t offset;
     int64_t offset_end;
     bool snapshot; /* `buf` is the leader's snapshot at `offset_end`; it replaces the image. */
@@ -160,6 +161,7 @@ struct raft {
     struct log_preallocation preallocation;
     bool roll_due;              /* The next append begins a segment. */
     struct list unpublished;    /* In offset order; what is missing here is read from the log. */
+    uint64_t unpublished_bytes; /* Of all struct raft_batches. */
     struct follow_again behind; /* Publishing waits for memory. */
 
     struct arena bootstrap_arena;

@@ -13,6 +13,7 @@ void raft_batches_free(struct raft *raft, struct raft_batches *batches)
 {
     list_remove(&batches->link);
     subscribers_unpublish(raft->node, &batches->letters);
+    raft->unpublished_bytes -= batches->size_bytes;
     buf_release(batches->buf);
     mem_put(raft->node->mem, batches, sizeof(*batches));
 }
@@ -24,9 +25,16 @@ struct raft_batches *raft_batches_new(struct raft *raft, uint32_t size_bytes)
     if (batches == NULL) return NULL;
     list_init(&batches->link);
     batches->buf = buf_new(node->mem, size_bytes);
+    batches->size_bytes = size_bytes;
+    raft->unpublished_bytes += size_bytes;
     if (subscribers_prepare(node, &batches->letters) && batches->buf != NULL) return batches;
     raft_batches_free(raft, batches);
     return NULL;
+}
+
+uint64_t raft_unpublished_bytes(const struct raft *raft)
+{
+    return raft->unpublished_bytes;
 }
 
 static int read_range(struct raft *raft, const struct log_range *range, struct raft_batches **out)

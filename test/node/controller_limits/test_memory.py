@@ -1,0 +1,54 @@
+"""A node with dohle.memory.max, whose metadata has large records."""
+import itertools
+
+import pytest
+from config_client import GROUP
+from nodes import Cluster, wait_for
+from topic_calls import errors_of
+
+REQUEST_TIMED_OUT = 7
+pytestmark = pytest.mark.logs_errors("metadata changes are rejected with REQUEST_TIMED_OUT")
+
+
+def add_users(count, salt_bytes):
+    credential = {"Mechanism": 1, "Iterations": 4096, "Salt": bytes(salt_bytes), "SaltedPassword": b"p"}
+    return lambda n: ("AlterUserScramCredentials", 0, {"Upsertions": [{"Name": f"{n}-{i}", **credential} for i in range(count)]})
+
+
+def add_group_configs(count, name_bytes):
+    resource = {"ResourceType": GROUP, "Configs": [{"Name": "share.auto.offset.reset", "Value": "earliest"}]}
+    return lambda n: ("IncrementalAlterConfigs", 1, {"Resources": [{"ResourceName": f"{n}-{i}".ljust(name_bytes), **resource} for i in range(count)]})
+
+
+def fill(node, change):
+    """Sends change(0), change(1) and so on, until the controller refuses one. Returns how many it has accepted."""
+    for n in itertools.count():
+        if errors := errors_of(node.request(*change(n))):
+            assert n > 0 and errors == {REQUEST_TIMED_OUT}
+            return n
+        node.settle()
+
+
+def restart(node):
+    node.kill()
+    node.start()
+
+
+@pytest.mark.parametrize("change", [add_users(1, 7 << 20), add_group_configs(200, 32000), add_group_configs(4000, 10)],
+                         ids=["large user", "large groups", "many groups"])
+def test_the_controller_accepts_only_what_all_shards_can_apply(change):
+    with Cluster(combined=["dohle"], settings={"dohle.memory.max": 200 << 20, "dohle.shards": 8}) as cluster:
+        node = cluster.start()[1]
+        fill(node, change)
+        restart(node)
+        assert "to apply metadata" not in node.log.read_text()
+
+
+def test_a_snapshot_needs_no_room_beside_the_images():
+    settings = {"dohle.memory.max": 96 << 20, "dohle.shards": 1, "metadata.log.max.snapshot.interval.ms": 100}
+    with Cluster(combined=["dohle"], settings=settings) as cluster:
+        node = cluster.start()[1]
+        size_bytes = fill(node, add_users(100, 2048)) * 100 * 2048
+        snapshots = node.directory / "__cluster_metadata-0"
+        wait_for("a snapshot", lambda: any(path.stat().st_size > size_bytes for path in snapshots.glob("*.checkpoint")))
+        restart(node)
