@@ -56,6 +56,10 @@
 #define IMAGE_ENDPOINTS_MAX 64u
 #define IMAGE_FEATURES_MAX  64u
 
+/* Log directories in a broker's registration or heartbeat: more disks than any machine has. Each is
+ * compared with all of the others. */
+#define CLUSTER_DIRECTORIES_MAX 256
+
 /* Partitions of one topic: a slot each in memory, so a damaged record cannot ask for gigabytes. */
 #define IMAGE_PARTITIONS_MAX (1024u * 1024u)
 

@@ -195,6 +195,23 @@ static void change_elect(struct change *change)
 
 /* ---- the parts ------------------------------------------------------------------------------- */
 
+bool change_claims_init(const struct cluster *cluster,
+                        struct step *step,
+                        struct names *changed,
+                        uint32_t count)
+{
+    return names_init(changed, step->arena,
+                      MIN(count, image_count(cluster->image, IMAGE_PARTITION)),
+                      cluster->options.seed);
+}
+
+bool change_claim(struct step *step, struct names *changed, const struct image_partition *partition)
+{
+    uintptr_t address = (uintptr_t)partition;
+    struct view key = arena_copy(step->arena, view_of(&address, sizeof(address)));
+    return !key.null && names_see(changed, key) == 1;
+}
+
 void change_begin(struct change *change,
                   const struct cluster *cluster,
                   struct step *step,

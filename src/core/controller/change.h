@@ -8,6 +8,7 @@
 #pragma once
 
 #include "core/controller/cluster_internal.h"
+#include "core/names.h"
 
 enum change_election {
     CHANGE_ONLINE,    /* Keep the leader if it can lead, else the first in sync. */
@@ -20,6 +21,21 @@ struct change_place {
     const struct image_topic *topic;
     int32_t index;
 };
+
+/* A change starts from the image, which lacks the step's earlier records. Two changes of a
+ * partition's replicas or ISR in one step could therefore combine into an impossible state.
+ *
+ * Makes the set of the partitions that a request has changed. It names `count`. False: no memory.
+ */
+MUST_USE bool change_claims_init(const struct cluster *cluster,
+                                 struct step *step,
+                                 struct names *changed,
+                                 uint32_t count);
+
+/* Adds a partition to that set. False: it was there already, or the arena has failed. */
+MUST_USE bool change_claim(struct step *step,
+                           struct names *changed,
+                           const struct image_partition *partition);
 
 struct change {
     const struct cluster *cluster;

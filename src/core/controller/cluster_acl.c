@@ -16,6 +16,10 @@
     100000u /* In one response; an ACL counts once for each filter it matches.                     \
              */
 
+/* No further filter runs after the listed ACLs have so many bytes, or after so many were read. */
+#define ACL_LISTED_BYTES_MAX (64u * 1024u * 1024u)
+#define ACL_READS_MAX        5000000u
+
 static bool acl_managed(const struct cluster *cluster)
 {
     struct view name = VIEW("authorizer.class.name");
@@ -225,7 +229,16 @@ static enum step_result deleting_remove(struct step *step,
     return STEP_DONE;
 }
 
-/* STEP_MORE: the request matches too many ACLs, and the step has no records. */
+static uint64_t selection_bytes(struct acl_selection selection)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < selection.count; i++)
+        bytes += selection.entries[i].resource_name.size + selection.entries[i].principal.size +
+                 selection.entries[i].host.size;
+    return bytes;
+}
+
+/* STEP_MORE: the request matches or reads too many ACLs, and the step has no records. */
 static enum step_result deleting_run(const struct image *image,
                                      struct step *step,
                                      const struct delete_acls_request *in,
@@ -234,15 +247,19 @@ static enum step_result deleting_run(const struct image *image,
     uint32_t count = (uint32_t)out->filter_results.count, listed = 0;
     struct acl_selection *selections = step_get(step, (count + 1) * sizeof(*selections));
     if (selections == NULL) return STEP_E_MEMORY;
+    uint64_t listed_bytes = 0, reads = 0;
     for (uint32_t i = 0; i < count; i++) {
         struct delete_acls_response_delete_acls_filter_result *result =
             &out->filter_results.items[i];
+        if (listed_bytes > ACL_LISTED_BYTES_MAX || reads > ACL_READS_MAX) return STEP_MORE;
         wire_struct_defaults(&wire_delete_acls_response_delete_acls_filter_result_shape, result);
         result->error_message = acl_filter_unknown(&in->filters.items[i]);
         if (!result->error_message.null) result->error_code = KAFKA_INVALID_REQUEST;
         if (!acl_filter_select(image, &in->filters.items[i], step->arena, &selections[i]))
             return STEP_E_MEMORY;
         listed += selections[i].count;
+        listed_bytes += selection_bytes(selections[i]);
+        reads += selections[i].read_count;
         if (listed > ACL_LISTED_MAX) return STEP_MORE;
         if (!deleting_list(step, selections[i], result)) return STEP_E_MEMORY;
     }

@@ -12,6 +12,7 @@
 #include "core/restore.h"
 #include "gen/alter_configs_request.h"
 #include "gen/alter_configs_response.h"
+#include "gen/config_record.h"
 #include "gen/incremental_alter_configs_request.h"
 #include "gen/incremental_alter_configs_response.h"
 #include "gen/tags/from_config_tool.h"
@@ -326,6 +327,18 @@ static bool alter_differs(const struct alter *alter, const struct cluster_overri
     return !view_equal(before, override->value);
 }
 
+/* After STEP_MORE the whole request runs again, and writes these records again. */
+static bool alter_has_broker_records(const struct step *step)
+{
+    for (uint32_t i = 0; i < step->record_count; i++) {
+        const struct config_record *record = step->records[i].value.value;
+        if (step->records[i].value.message == &wire_config_record &&
+            record->resource_type == IMAGE_RESOURCE_BROKER)
+            return true;
+    }
+    return false;
+}
+
 /* Judge the resource, and add its records. What the records did not use of `error` is NONE. */
 static enum step_result alter_resource(struct alter *alter)
 {
@@ -335,13 +348,16 @@ static enum step_result alter_resource(struct alter *alter)
     if (alter->validate_only) return cluster_done(alter->step);
     uint32_t records_before = alter->step->record_count;
     uint32_t room = 2 * alter->count + 1;
-    if (alter->copy.origin != COPY_NOT_REQUESTED && room + 1 < STEP_RECORDS_MAX) {
+    bool fits = room + 1 < STEP_RECORDS_MAX;
+    if (alter->copy.origin != COPY_NOT_REQUESTED && fits) {
         const struct image_topic *copy = image_topic(alter->cluster->image, alter->name);
         enum step_result changed =
             cluster_copy_change(alter->cluster, alter->step, copy, &alter->copy, room);
-        if (changed != STEP_DONE) return changed;
+        fits = changed != STEP_MORE || !alter_has_broker_records(alter->step);
+        if (changed != STEP_DONE && fits) return changed;
     }
-    if (step_room(alter->step) < room) {
+    if (!fits || step_room(alter->step) < room) {
+        alter->step->record_count = records_before;
         (void)alter_fail(alter, KAFKA_POLICY_VIOLATION,
                          VIEW("too many config changes; split the request"));
         return STEP_DONE;

@@ -151,8 +151,8 @@ static int16_t register_check_listeners(const struct broker_registration_request
         in->features.count > (int32_t)IMAGE_FEATURES_MAX)
         return KAFKA_INVALID_REGISTRATION;
     for (int32_t i = 0; i < in->listeners.count; i++)
-        if (in->listeners.items[i].security_protocol < 0 ||
-            in->listeners.items[i].security_protocol > 3)
+        if (!cluster_listener_valid(in->listeners.items[i].name,
+                                    in->listeners.items[i].security_protocol))
             return KAFKA_UNKNOWN_SERVER_ERROR; /* Kafka's controller also resigns; we do not. */
     return KAFKA_NONE;
 }
@@ -176,6 +176,8 @@ static int16_t register_check(const struct cluster *cluster,
     if (!cluster->active) return KAFKA_NOT_CONTROLLER;
     if (!view_equal(in->cluster_id, cluster->options.cluster_id))
         return KAFKA_INCONSISTENT_CLUSTER_ID;
+    if (in->broker_id < 0 || in->log_dirs.count > CLUSTER_DIRECTORIES_MAX)
+        return KAFKA_INVALID_REGISTRATION;
     if (register_is_duplicate(cluster, step, in)) return KAFKA_DUPLICATE_BROKER_REGISTRATION;
     if (in->is_migrating_zk_broker) return KAFKA_BROKER_ID_NOT_REGISTERED;
     int16_t error = register_check_directories(cluster, in);
@@ -541,6 +543,13 @@ static void beat_remember(struct cluster_soft *soft,
     };
 }
 
+/* An earlier release may have registered a negative id, which must not be unfenced. */
+static bool beat_is_valid(const struct broker_heartbeat_request *in)
+{
+    return in->broker_id >= 0 && in->offline_log_dirs.count <= CLUSTER_DIRECTORIES_MAX &&
+           in->cordoned_log_dirs.count <= CLUSTER_DIRECTORIES_MAX;
+}
+
 enum step_result cluster_heartbeat(struct cluster *cluster,
                                    struct step *step,
                                    const struct broker_heartbeat_request *in,
@@ -548,14 +557,13 @@ enum step_result cluster_heartbeat(struct cluster *cluster,
 {
     wire_defaults(&wire_broker_heartbeat_response, out);
     const struct image_node *broker = image_broker(cluster->image, in->broker_id);
-    if (!cluster->active) {
+    if (!cluster->active)
         out->error_code = KAFKA_NOT_CONTROLLER;
-        return STEP_DONE;
-    }
-    if (broker == NULL || broker->epoch != in->broker_epoch) {
+    else if (broker == NULL || broker->epoch != in->broker_epoch)
         out->error_code = KAFKA_STALE_BROKER_EPOCH;
-        return STEP_DONE;
-    }
+    else if (!beat_is_valid(in))
+        out->error_code = KAFKA_INVALID_REQUEST;
+    if (out->error_code != KAFKA_NONE) return STEP_DONE;
     struct cluster_soft *soft = cluster_soft_get(cluster, in->broker_id);
     if (soft == NULL) return STEP_E_MEMORY;
 

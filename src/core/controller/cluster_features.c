@@ -274,6 +274,16 @@ static bool controller_add_record(struct step *step,
     return true;
 }
 
+static bool controller_is_valid(const struct controller_registration_request *in)
+{
+    for (int32_t i = 0; i < in->listeners.count; i++)
+        if (!cluster_listener_valid(in->listeners.items[i].name,
+                                    in->listeners.items[i].security_protocol))
+            return false;
+    return in->controller_id >= 0 && in->listeners.count <= (int32_t)IMAGE_ENDPOINTS_MAX &&
+           in->features.count <= (int32_t)IMAGE_FEATURES_MAX;
+}
+
 enum step_result cluster_register_controller(struct cluster *cluster,
                                              struct step *step,
                                              const struct controller_registration_request *in,
@@ -287,8 +297,7 @@ enum step_result cluster_register_controller(struct cluster *cluster,
         out->error_code = KAFKA_UNSUPPORTED_VERSION;
         out->error_message =
             VIEW("controller registration requires metadata.version 3.7-IV0 or later");
-    } else if (in->listeners.count > (int32_t)IMAGE_ENDPOINTS_MAX ||
-               in->features.count > (int32_t)IMAGE_FEATURES_MAX) {
+    } else if (!controller_is_valid(in)) {
         out->error_code = KAFKA_INVALID_REQUEST;
     } else if (!controller_add_record(step, in)) {
         return STEP_E_MEMORY;

@@ -150,6 +150,12 @@ static inline bool cluster_charge(const struct step *step, uint32_t partitions)
 #define CLUSTER_ON_CLUSTER          4
 #define CLUSTER_ON_CLUSTER_NAME     VIEW("kafka-cluster")
 
+/* Kafka's nodes cannot replay a registration with an unnamed listener or an unknown protocol. */
+static inline bool cluster_listener_valid(struct view name, int16_t security_protocol)
+{
+    return name.size > 0 && security_protocol >= 0 && security_protocol <= 3;
+}
+
 /* cluster_broker.c */
 
 /* Fence brokers whose session ran out; one a call. Adds records, and says whether it found one.

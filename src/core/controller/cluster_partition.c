@@ -24,6 +24,7 @@ struct altering {
     struct cluster *cluster;
     struct step *step;
     const struct alter_partition_request *request;
+    struct names *changed; /* For change_claim(). */
     const struct alter_partition_request_partition_data *in;
     struct image_ids isr;
     const int64_t *epochs; /* Of the ISR's brokers; NULL: not told. */
@@ -117,7 +118,7 @@ static bool altering_raise_epoch(const struct altering *altering,
                                  int32_t least)
 {
     const struct image_partition *partition = image_partition(topic, altering->in->partition_index);
-    if (partition->leader == IMAGE_NO_LEADER ||
+    if (partition->leader == IMAGE_NO_LEADER || copy_range_of(least) > COPY_RANGE_LAST ||
         !image_ids_have(image_list(partition, IMAGE_REPLICAS), altering->request->broker_id))
         return true;
     if (least_epoch_is_in_later_range(least, partition->leader_epoch))
@@ -169,6 +170,10 @@ static bool altering_run(struct altering *altering,
         out->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
         return true;
     }
+    if (!change_claim(altering->step, altering->changed, partition)) {
+        out->error_code = KAFKA_INVALID_REQUEST;
+        return true;
+    }
     int32_t least_epoch;
     if (least_epoch_read(altering->in->tags, &least_epoch)) {
         out->error_code = KAFKA_FENCED_LEADER_EPOCH;
@@ -195,27 +200,22 @@ static bool altering_run(struct altering *altering,
     return altering_answer(altering->step, out, &outcome);
 }
 
-static bool altering_topic(struct cluster *cluster,
-                           struct step *step,
-                           const struct alter_partition_request *request,
+/* `common` has what all partitions of the request share. */
+static bool altering_topic(const struct altering *common,
                            const struct alter_partition_request_topic_data *in,
                            struct alter_partition_response_topic_data *out)
 {
-    const struct image_topic *topic = image_topic_by_id(cluster->image, in->topic_id);
+    const struct image_topic *topic = image_topic_by_id(common->cluster->image, in->topic_id);
     size_t count = (size_t)MAX(in->partitions.count, 0);
     out->topic_id = in->topic_id;
-    out->partitions.items = step_get(step, (count + 1) * sizeof(out->partitions.items[0]));
+    out->partitions.items = step_get(common->step, (count + 1) * sizeof(out->partitions.items[0]));
     if (out->partitions.items == NULL) return false;
     out->partitions.count = (int32_t)count;
     for (size_t i = 0; i < count; i++) {
         wire_struct_defaults(&wire_alter_partition_response_partition_data_shape,
                              &out->partitions.items[i]);
-        struct altering altering = {
-            .cluster = cluster,
-            .step = step,
-            .request = request,
-            .in = &in->partitions.items[i],
-        };
+        struct altering altering = *common;
+        altering.in = &in->partitions.items[i];
         if (!altering_run(&altering, topic, &out->partitions.items[i])) return false;
     }
     return true;
@@ -236,10 +236,16 @@ enum step_result cluster_alter_partition(struct cluster *cluster,
 
     size_t count = (size_t)MAX(in->topics.count, 0);
     out->topics.items = step_get(step, (count + 1) * sizeof(out->topics.items[0]));
-    if (out->topics.items == NULL) return STEP_E_MEMORY;
-    out->topics.count = (int32_t)count;
+    uint32_t named = 0;
     for (size_t i = 0; i < count; i++)
-        if (!altering_topic(cluster, step, in, &in->topics.items[i], &out->topics.items[i]))
+        named += (uint32_t)MAX(in->topics.items[i].partitions.count, 0);
+    struct names changed;
+    if (out->topics.items == NULL || !change_claims_init(cluster, step, &changed, named))
+        return STEP_E_MEMORY;
+    out->topics.count = (int32_t)count;
+    struct altering common = {.cluster = cluster, .step = step, .request = in, .changed = &changed};
+    for (size_t i = 0; i < count; i++)
+        if (!altering_topic(&common, &in->topics.items[i], &out->topics.items[i]))
             return STEP_E_MEMORY;
     return cluster_done(step);
 }

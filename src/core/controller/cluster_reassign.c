@@ -17,6 +17,7 @@ struct reassign {
     struct step *step;
     struct alter_partition_reassignments_response_reassignable_partition_response *out;
     bool any_factor;
+    struct names changed; /* For change_claim(). */
 };
 
 #define REASSIGN_REFUSED VIEW("not authorized for this cluster operation; check the ACLs")
@@ -51,6 +52,9 @@ static const struct uuid *reassign_directories(const struct change *change)
 
 static bool reassign_end(struct reassign *reassign, struct change *change)
 {
+    if (!change_claim(reassign->step, &reassign->changed, change->now))
+        return reassign_fail(reassign, KAFKA_INVALID_REQUEST,
+                             VIEW("duplicate partition in the request"));
     change->directories = reassign_directories(change);
     if (step_room(reassign->step) == 0)
         return reassign_fail(reassign, KAFKA_POLICY_VIOLATION,
@@ -182,7 +186,12 @@ enum step_result cluster_alter_reassignments(struct cluster *cluster,
     }
     out->allow_replication_factor_change = any_factor;
     out->responses.items = step_get(step, (count + 1) * sizeof(out->responses.items[0]));
-    if (out->responses.items == NULL) return STEP_E_MEMORY;
+    uint32_t named = 0;
+    for (size_t i = 0; i < count; i++)
+        named += (uint32_t)MAX(in->topics.items[i].partitions.count, 0);
+    if (out->responses.items == NULL ||
+        !change_claims_init(cluster, step, &reassign.changed, named))
+        return STEP_E_MEMORY;
     out->responses.count = (int32_t)count;
     for (size_t i = 0; i < count; i++)
         if (!reassign_topic(&reassign, out->error_code, &in->topics.items[i],

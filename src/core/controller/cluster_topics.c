@@ -566,18 +566,22 @@ static bool growth_check(struct growth *growth, int32_t timeout_ms, uint32_t tim
     growth->topic = image_topic(growth->cluster->image, growth->in->name);
     if (growth->topic == NULL)
         return growth_fail(growth, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, VIEW_NULL);
-    growth->added = growth->in->count - growth->topic->partition_count;
-    if (growth->added <= 0)
+    if (growth->in->count <= growth->topic->partition_count)
         return growth_fail(growth, KAFKA_INVALID_PARTITIONS,
                            JOIN(arena, VIEW("the topic already has "),
                                 join_number(arena, growth->topic->partition_count),
                                 VIEW(" partitions; the new partition count must be larger")));
+    growth->added = growth->in->count - growth->topic->partition_count;
     if (growth->in->assignments.count >= 0 && growth->in->assignments.count != growth->added)
         return growth_fail(growth, KAFKA_INVALID_REPLICA_ASSIGNMENT,
                            VIEW("each new partition needs exactly one replica assignment"));
     if ((uint32_t)growth->added > step_room(growth->step))
         return growth_fail(growth, KAFKA_POLICY_VIOLATION,
                            VIEW("more than 10000 metadata records are needed; split the request"));
+    if (growth->in->count > (int32_t)IMAGE_PARTITIONS_MAX)
+        return growth_fail(growth, KAFKA_INVALID_PARTITIONS,
+                           JOIN(arena, VIEW("a topic can have at most "),
+                                join_number(arena, IMAGE_PARTITIONS_MAX), VIEW(" partitions")));
     return true;
 }
 
