@@ -10,9 +10,11 @@ void transactions_supply_producer_id(struct transactions *all, int64_t id)
     all->producer_id_wanted = false;
 }
 
-static bool take_producer_id(struct transactions *all, int64_t *out)
+/* The successor of `current_id`, which can be any number in a stored record. */
+static bool take_producer_id(struct transactions *all, int64_t current_id, int64_t *out)
 {
-    *out = all->spare_producer_id < all->producer_id_min ? -1 : all->spare_producer_id;
+    int64_t spare = all->spare_producer_id;
+    *out = spare < all->producer_id_min || spare == current_id ? -1 : spare;
     all->spare_producer_id = -1;
     all->producer_id_wanted = *out < 0;
     return *out >= 0;
@@ -39,7 +41,9 @@ static void bump_epoch(struct transaction_metadata *next)
 static struct transaction_producer producer_after_completion(
     const struct transaction_metadata *prepared)
 {
-    if (prepared->next_producer_id < 0) return prepared->producer;
+    /* A stored record may name the same id, whose epoch must not go back. */
+    if (prepared->next_producer_id < 0 || prepared->next_producer_id == prepared->producer.id)
+        return prepared->producer;
     return (struct transaction_producer){prepared->next_producer_id, 0};
 }
 
@@ -51,7 +55,8 @@ static enum kafka_error prepare(struct transactions *all,
 {
     next->next_producer_id = -1;
     if (next->version >= 2) {
-        if (next->producer.epoch >= EPOCH_LAST && !take_producer_id(all, &next->next_producer_id))
+        if (next->producer.epoch >= EPOCH_LAST &&
+            !take_producer_id(all, next->producer.id, &next->next_producer_id))
             return KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
         next->last_epoch = next->producer.epoch;
         bump_epoch(next);
@@ -171,7 +176,8 @@ enum kafka_error transaction_init(struct transactions *all,
     if (from.id == -1 || from.epoch == now->producer.epoch) bump_epoch(&next);
     bool is_retired = from.id == -1 && now->producer.id < all->producer_id_min;
     if (transaction == NULL || next.producer.epoch > EPOCH_LAST || is_retired) {
-        if (!take_producer_id(all, &next.producer.id)) return KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
+        if (!take_producer_id(all, now->producer.id, &next.producer.id))
+            return KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
         next.producer.epoch = 0;
     }
     request->producer = next.producer;

@@ -4,6 +4,8 @@
 
 #include "test/rig/core.h"
 
+#include "gen/transaction_log_value.h"
+
 #define ID            VIEW("tx")
 #define TIMEOUT_MS    60000
 #define EXPIRATION_MS 500000
@@ -364,6 +366,31 @@ static void any_compacted_history_loads(void **state)
     }
 }
 
+static void load_with_id_0(struct fixture *f, enum transaction_state state, int64_t next_id)
+{
+    struct transaction_log_value value = {
+        .next_producer_id = next_id, .producer_epoch = LAST, .transaction_status = (int8_t)state};
+    struct view key = VIEW("\0\0\0\2tx");
+    struct view bytes = step_encode(
+        &f->scratch, &(struct step_part){&wire_transaction_log_value, &value, .version = 1});
+    assert_int_equal(transactions_load(&f->live, &f->scratch, key, bytes), TRANSACTIONS_OK);
+    assert_int_equal(transactions_load(&f->replayed, &f->scratch, key, bytes), TRANSACTIONS_OK);
+}
+
+static void the_epoch_of_a_stored_producer_id_never_goes_back(void **state)
+{
+    struct fixture *f = *state;
+    load_with_id_0(f, TRANSACTION_PREPARE_COMMIT, 0);
+    complete(f);
+    assert_int_equal(stored(f)->producer.epoch, LAST);
+
+    load_with_id_0(f, TRANSACTION_EMPTY, -1);
+    assert_int_equal(f->live.spare_producer_id, 0);
+    assert_int_equal(init(f, new_instance), KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+    assert_int_equal(init(f, new_instance), KAFKA_NONE);
+    assert_int_equal(f->producer.id, 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -380,6 +407,7 @@ int main(void)
         TEST(any_compacted_history_loads),
         TEST(every_allocation_may_fail),
         TEST(many_ids_are_small_and_expire_in_one_check),
+        TEST(the_epoch_of_a_stored_producer_id_never_goes_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
