@@ -84,6 +84,15 @@ static inline int64_t batch_last_offset(const struct batch_header *header)
     return (int64_t)((uint64_t)header->base_offset + (uint64_t)(int64_t)header->last_offset_delta);
 }
 
+/* Whether a record's offset delta is above that of the record before (-1: none), and within the
+ * batch's offsets. */
+static inline bool batch_delta_follows(const struct batch_header *header,
+                                       int32_t previous_delta,
+                                       int32_t delta)
+{
+    return delta > previous_delta && delta <= header->last_offset_delta;
+}
+
 /* Sequence numbers go from 2147483647 to 0. `delta` >= 0. */
 static inline int32_t batch_sequence_add(int32_t sequence, int32_t delta)
 {

@@ -46,6 +46,8 @@ struct clean_output {
     struct sink buffer; /* Not written yet. */
 };
 
+#define CLEAN_KEPT_KEY_BITS 65536U
+
 struct clean {
     struct io_op op;
     struct log *log;
@@ -74,6 +76,9 @@ struct clean {
     uint64_t map_bytes;
 
     struct clean_map map;
+    bool checks_before_mapping; /* The dirty segments have a malformed batch. */
+    /* A Bloom filter of the keys in the malformed batches that were copied so far. */
+    uint8_t kept_keys[CLEAN_KEPT_KEY_BITS / 8];
     struct clean_txns txns;
     struct scan scan;
     struct compress_work compress;
@@ -108,5 +113,6 @@ void clean_free(struct clean *clean);
 MUST_USE int clean_filter_batch(struct clean *clean, struct batch_header *header, bool *kept);
 
 /* Add a dirty batch's keys to the offset map. 0, -errno, or LOG_E_FULL: the map is full, and its
- * offset_end is the first record that did not fit. */
+ * offset_end is the first record that did not fit. LOG_E_INVALID: the map may have got keys of a
+ * malformed batch, and must be built again with `checks_before_mapping`. */
 MUST_USE int clean_filter_map(struct clean *clean);

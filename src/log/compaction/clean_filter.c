@@ -4,12 +4,20 @@
  * not an expired tombstone. A batch that loses nothing is copied. Otherwise it is rebuilt with the
  * same offsets, sequences and epoch. An empty batch is kept if it is the last of an active producer
  * or ends at the high watermark. A tombstone, or a marker without data, gets its delete horizon
- * (attribute bit 6, stored as the base timestamp) when a pass first sees it. */
+ * (attribute bit 6, stored as the base timestamp) when a pass first sees it.
+ *
+ * A malformed batch (record/README.md) is copied whole. Consumers may not get its records, so they
+ * replace no older ones. A later tombstone for one of its keys never expires, because the key would
+ * come back. */
 #include <errno.h>
 
 #include "log/compaction/clean.h"
 #include "record/control.h"
 #include "record/legacy.h"
+#include "record/murmur.h"
+
+/* A larger record may not fit the batch builder once it has a longer timestamp delta. */
+#define REBUILT_RECORD_BYTES_MAX (RECORD_BYTES_MAX - 16U)
 
 /* A batch, and what was decided about it as a whole. */
 struct filter {
@@ -20,7 +28,9 @@ struct filter {
     bool discard;      /* None of its records is retained. */
     bool empty_marker; /* A marker whose transaction has no data any more. */
     bool keep_empty;
-    uint32_t kept; /* Numbers of records. */
+    bool malformed;
+    bool too_large; /* Not all of its keys could be read, though a consumer may read them. */
+    uint32_t kept;  /* Numbers of records. */
     uint32_t dropped;
     bool tombstones;
     int64_t first_kept; /* Offsets, needed for magic 0 and 1. */
@@ -89,13 +99,34 @@ static bool filter_is_last_of_producer(const struct filter *filter)
 
 /* ---- its records ----------------------------------------------------------------------------- */
 
-static bool filter_tombstone_stays(const struct filter *filter)
+/* The multiplier is random for each pass, so a false match delays a tombstone's removal only. */
+static uint32_t filter_key_bit(const struct clean *clean, struct view key)
+{
+    return (uint32_t)(murmur_2(key) * (clean->map.hash_key[0] | 1) >> 32) % CLEAN_KEPT_KEY_BITS;
+}
+
+static void filter_note_kept_key(struct filter *filter, const struct record *record, void *context)
+{
+    (void)context;
+    if (record->key.null) return;
+    uint32_t bit = filter_key_bit(filter->clean, record->key);
+    filter->clean->kept_keys[bit / 8] |= (uint8_t)(1U << bit % 8);
+}
+
+static bool filter_may_be_kept_key(const struct clean *clean, struct view key)
+{
+    uint32_t bit = filter_key_bit(clean, key);
+    return (clean->kept_keys[bit / 8] >> bit % 8 & 1) != 0;
+}
+
+static bool filter_tombstone_stays(const struct filter *filter, struct view key)
 {
     const struct clean *clean = filter->clean;
     if (clean->keep_deletions) return true;
     if (filter->header.magic < 2) return true; /* It becomes a batch with a delete horizon. */
     if ((filter->header.attributes & BATCH_DELETE_HORIZON) == 0) return true;
-    return clean->expiry_wall_ms < filter->header.base_timestamp;
+    return clean->expiry_wall_ms < filter->header.base_timestamp ||
+           filter_may_be_kept_key(clean, key);
 }
 
 static bool filter_record_stays(const struct filter *filter, const struct record *record)
@@ -106,38 +137,50 @@ static bool filter_record_stays(const struct filter *filter, const struct record
     if (record->offset >= clean->map.offset_end) return true;
     if (record->key.null) return false;
     if (record->offset < clean_map_get(&clean->map, record->key)) return false;
-    return !record->value.null || filter_tombstone_stays(filter);
+    return !record->value.null || filter_tombstone_stays(filter, record->key);
 }
 
-/* Call `each` for every record of the batch, of any magic. 0, -ENOMEM, or -EBADMSG, also if the
- * offsets do not rise within the batch's range. */
-static int filter_records(struct filter *filter,
-                          void (*each)(struct filter *filter,
-                                       const struct record *record,
-                                       void *context),
-                          void *context)
+typedef void filter_visit(struct filter *filter, const struct record *record, void *context);
+
+/* No CRC covers the offset of a message of magic 0 or 1, so wrong offsets are damage there. */
+static int filter_messages(struct filter *filter, filter_visit *each, void *context)
 {
     struct record record;
-    struct compress_work *work = &filter->clean->compress;
-    bool v2 = filter->header.magic == 2;
-    int64_t next =
-        v2 ? filter->header.base_offset : filter->clean->sources[filter->clean->source].base;
+    struct legacy_iter iter;
+    int64_t next = filter->clean->sources[filter->clean->source].base;
     bool ordered = true;
-    struct record_iter iter;
-    struct legacy_iter legacy;
-    if (v2)
-        record_iter_begin(&iter, work, &filter->header, filter->batch);
-    else
-        legacy_iter_begin(&legacy, work, filter->batch);
-    while (v2 ? record_next(&iter, &record) : legacy_next(&legacy, &record)) {
-        ordered =
-            ordered && record.offset >= next && record.offset <= batch_last_offset(&filter->header);
-        if (!ordered) continue;
+    legacy_iter_begin(&iter, &filter->clean->compress, filter->batch);
+    while (legacy_next(&iter, &record)) {
+        ordered = record.offset >= next && record.offset <= batch_last_offset(&filter->header);
+        if (!ordered) break;
         next = record.offset + 1;
         each(filter, &record, context);
     }
-    int error = filter_error(v2 ? record_iter_end(&iter) : legacy_iter_end(&legacy));
+    int error = filter_error(legacy_iter_end(&iter));
     return error == 0 && !ordered ? -EBADMSG : error;
+}
+
+/* Call `each` for every readable record of the batch, of any magic, and find out whether the batch
+ * is malformed. 0, -ENOMEM or -EBADMSG. */
+static int filter_records(struct filter *filter, filter_visit *each, void *context)
+{
+    if (filter->header.magic < 2) return filter_messages(filter, each, context);
+    struct record record;
+    struct record_iter iter;
+    int32_t previous_delta = -1;
+    record_iter_begin(&iter, &filter->clean->compress, &filter->header, filter->batch);
+    while (record_next(&iter, &record)) {
+        filter->malformed |=
+            !batch_delta_follows(&filter->header, previous_delta, record.offset_delta);
+        filter->malformed |= record.bytes.size > REBUILT_RECORD_BYTES_MAX;
+        previous_delta = record.offset_delta;
+        each(filter, &record, context);
+    }
+    enum record_fault fault = record_iter_end(&iter);
+    if (fault == RECORD_MEMORY) return -ENOMEM;
+    filter->malformed |= fault != RECORD_OK;
+    filter->too_large = fault == RECORD_BOMB;
+    return 0;
 }
 
 static void filter_count(struct filter *filter, const struct record *record, void *context)
@@ -175,6 +218,13 @@ static int filter_write_as_it_is(struct filter *filter)
     struct sink *out = &filter->clean->out.buffer;
     sink_put(out, filter->batch.data, filter->batch.size);
     return out->fault == SINK_OK ? 0 : -ENOMEM;
+}
+
+static int filter_write_malformed(struct filter *filter)
+{
+    int error = filter_records(filter, filter_note_kept_key, NULL);
+    if (filter->too_large) memset(filter->clean->kept_keys, 0xff, sizeof(filter->clean->kept_keys));
+    return error < 0 ? error : filter_write_as_it_is(filter);
 }
 
 static int filter_rebuild(struct filter *filter)
@@ -228,6 +278,7 @@ static int filter_write(struct filter *filter, bool *kept)
     struct clean *clean = filter->clean;
     bool v2 = filter->header.magic == 2;
     *kept = true;
+    if (filter->malformed) return filter_write_malformed(filter);
     if (filter->kept == 0) {
         if (filter->keep_empty && v2) return filter_write_empty(filter);
         *kept = false;
@@ -284,6 +335,24 @@ static void filter_map(struct filter *filter, const struct record *record, void 
     if (mapping->full) clean->map.offset_end = record->offset;
 }
 
+static void filter_ignore(struct filter *filter, const struct record *record, void *context)
+{
+    (void)filter;
+    (void)record;
+    (void)context;
+}
+
+/* Malformed batches are rare, so a pass reads each batch twice only after it has met one. */
+static int filter_map_records(struct filter *filter, struct filter_mapping *mapping)
+{
+    if (filter->clean->checks_before_mapping) {
+        int error = filter_records(filter, filter_ignore, NULL);
+        if (error < 0 || filter->malformed) return error;
+    }
+    int error = filter_records(filter, filter_map, mapping);
+    return error == 0 && filter->malformed ? LOG_E_INVALID : error;
+}
+
 int clean_filter_map(struct clean *clean)
 {
     struct filter filter = {.clean = clean, .header = clean->scan.header};
@@ -296,8 +365,8 @@ int clean_filter_map(struct clean *clean)
     int error = filter_transaction(&filter);
     if (error < 0 || batch_last_offset(header) < clean->dirty_from) return error;
     if (!filter.control && !filter.discard && (header->magic < 2 || header->record_count > 0))
-        error = filter_records(&filter, filter_map, &mapping);
-    if (error < 0) return error;
+        error = filter_map_records(&filter, &mapping);
+    if (error != 0) return error;
     if (mapping.full) return LOG_E_FULL;
     clean->map.offset_end = batch_last_offset(header) + 1;
     return 0;

@@ -124,6 +124,18 @@ static void clean_map_last(struct clean *clean, struct io *io)
     clean->begun = false;
 }
 
+/* Discard the offset map. The next slice begins the MAP phase again. */
+static void clean_map_again(struct clean *clean, struct io *io)
+{
+    clean_close_source(clean, io);
+    scan_end(&clean->scan);
+    clean_txns_end(&clean->txns);
+    clean->txns = (struct clean_txns){0};
+    clean_map_end(&clean->map, &clean->memory.mem);
+    clean->checks_before_mapping = true;
+    clean->begun = false;
+}
+
 static int clean_slice_map(struct clean *clean, struct io *io)
 {
     if (!clean->begun) {
@@ -145,8 +157,11 @@ static int clean_slice_map(struct clean *clean, struct io *io)
         clean->slice_bytes += batch_size(&clean->scan.header);
         int mapped = clean_filter_map(clean);
         if (mapped < 0) return mapped;
-        if (mapped != LOG_E_FULL) continue;
-        clean_map_last(clean, io);
+        if (mapped == 0) continue;
+        if (mapped == LOG_E_FULL)
+            clean_map_last(clean, io);
+        else
+            clean_map_again(clean, io);
         return 0;
     }
     return 0;

@@ -194,24 +194,61 @@ static void a_wrong_epoch_is_not_copied_from_a_segment_that_was_just_loaded(void
     bench_close(&bench);
 }
 
-/* A follower checks only the CRC. The second record's offset delta is changed. */
+/* Keys 0 to 2 in a batch with a valid CRC, in which one byte of the second record is changed. */
+static void put_malformed(struct bench *bench, uint32_t at, uint8_t byte)
+{
+    struct buf *buf = rig_batch(bench->rig, &(struct rig_batch){.count = 3, .timestamp_ms = 1});
+    uint32_t record_bytes = (buf->size_bytes - BATCH_HEADER_BYTES) / 3;
+    buf->data[BATCH_HEADER_BYTES + record_bytes + at] = byte;
+    store_be32(buf->data + 17, crc_32c(buf->data + 21, buf->size_bytes - 21));
+    bench_replicate(bench, bench->log, buf, log_end_assigned(bench->log));
+}
+
+/* The batch stays whole, and so does the older record of key 0. Key 7 is compacted. */
 static void record_offsets_out_of_order(void **state)
 {
-    static const uint8_t deltas[] = {0, 2 * 9, 1}; /* Zigzag: repeated, too large, negative. */
-    for (size_t i = 0; i < ARRAY_SIZE(deltas); i++) {
+    static const struct {
+        uint32_t at;
+        uint8_t zigzag;
+    } changes[] = {
+        {3, 0     }, /* The offset delta is repeated, */
+        {3, 2 * 9 }, /* too large, */
+        {3, 1     }, /* or negative. */
+        {0, 2 * 60}, /* The record is longer than the batch. */
+    };
+    for (size_t i = 0; i < 2 * ARRAY_SIZE(changes); i++) {
         struct bench bench;
         bench_open(&bench, NEVER_MS);
-        struct log *other = add_bystander(&bench);
-        struct buf *buf = rig_batch(bench.rig, &(struct rig_batch){.count = 3, .timestamp_ms = 1});
-        uint32_t record_bytes = (buf->size_bytes - BATCH_HEADER_BYTES) / 3;
-        buf->data[BATCH_HEADER_BYTES + record_bytes + 3] = deltas[i];
-        store_be32(buf->data + 17, crc_32c(buf->data + 21, buf->size_bytes - 21));
-        bench_replicate(&bench, bench.log, buf, 0);
+        if (i % 2 == 1) logs_clean_limit(bench.rig->logs, 1, 0);
+        bench_key(&bench, bench.log, 0);
+        bench_put(&bench, bench.log, (struct rig_batch){.count = 12, .key_from = 7});
+        put_malformed(&bench, changes[i / 2].at, changes[i / 2].zigzag);
         bench_key(&bench, bench.log, 2);
+        bench_key(&bench, bench.log, 7);
         bench_roll(&bench, bench.log);
-        expect_uncleanable(&bench, other, 4);
+        bench_run(&bench, SETTLE_MS);
+        assert_null(strstr(bench.rig->said, "uncleanable"));
+        assert_int_equal(bench_records(&bench, bench.log), 1 + 11 + 3 + 2);
+        expect_idle(&bench);
         bench_close(&bench);
     }
+}
+
+static void a_malformed_batch_does_not_bring_a_deleted_key_back(void **state)
+{
+    struct bench bench;
+    bench_open(&bench, NEVER_MS);
+    bench.rig->config.delete_retention_ms = 1;
+    bench_configure(&bench);
+    put_malformed(&bench, 3, 0);
+    bench_put(&bench, bench.log, (struct rig_batch){.count = 4, .key_from = 1, .tombstones = true});
+    for (int pass = 0; pass < 4; pass++) {
+        bench_key(&bench, bench.log, 9);
+        bench_roll(&bench, bench.log);
+        bench_run(&bench, SETTLE_MS);
+    }
+    assert_int_equal(bench_records(&bench, bench.log), 3 + 2 + 1); /* Keys 3 and 4 have expired. */
+    bench_close(&bench);
 }
 
 /* A segment of 100 kB, half of it obsolete, and a limit of 10 kB/s. */
@@ -503,6 +540,7 @@ int main(void)
         cmocka_unit_test(a_damaged_batch_costs_only_its_log),
         cmocka_unit_test(a_wrong_epoch_is_not_copied_from_a_segment_that_was_just_loaded),
         cmocka_unit_test(record_offsets_out_of_order),
+        cmocka_unit_test(a_malformed_batch_does_not_bring_a_deleted_key_back),
         cmocka_unit_test(the_throttle_limits_the_rate),
         cmocka_unit_test(a_throttled_pass_gives_way),
         cmocka_unit_test(retention_runs_between_passes),
