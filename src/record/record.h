@@ -190,14 +190,23 @@ struct record_spot {
 };
 
 /* The first record of the batch whose timestamp is at least `timestamp_ms` and whose offset is at
- * least `offset_min`. Reads records only up to that one. */
+ * least `offset_min`. Reads records only up to that one. A record whose offset delta lies outside
+ * the batch counts as the batch's first. */
 MUST_USE enum record_fault record_find_time(struct compress_work *work,
                                             struct view batch,
                                             int64_t timestamp_ms,
                                             int64_t offset_min,
                                             struct record_spot *spot);
 
-/* The first record of the batch that has the batch's largest timestamp. */
+/* The same for a stored batch. If its CRC is valid but its records cannot be read, the header
+ * decides: the result is the batch's first offset, so that a consumer misses nothing. */
+MUST_USE enum record_fault record_look_up_time(struct compress_work *work,
+                                               struct view batch,
+                                               int64_t timestamp_ms,
+                                               int64_t offset_min,
+                                               struct record_spot *spot);
+
+/* The first record of a stored batch that has the batch's largest timestamp. */
 MUST_USE enum record_fault record_find_latest(struct compress_work *work,
                                               struct view batch,
                                               struct record_spot *spot);

@@ -327,6 +327,12 @@ bool record_next_skim(struct record_iter *iter, struct record *out)
 
 /* ---- finding -------------------------------------------------------------------------------- */
 
+/* The batch's first offset that is at least `offset_min`, or else its last. */
+static int64_t first_offset_from(const struct batch_header *header, int64_t offset_min)
+{
+    return MIN(MAX(header->base_offset, offset_min), batch_last_offset(header));
+}
+
 enum record_fault record_find_time(struct compress_work *work,
                                    struct view batch,
                                    int64_t timestamp_ms,
@@ -343,11 +349,30 @@ enum record_fault record_find_time(struct compress_work *work,
     struct record record;
     record_iter_begin(&iter, work, &header, batch);
     while (record_next_skim(&iter, &record)) {
-        if (record.timestamp_ms < timestamp_ms || record.offset < offset_min) continue;
+        if (record.timestamp_ms < timestamp_ms) continue;
+        if (!batch_delta_follows(&header, -1, record.offset_delta))
+            record.offset = first_offset_from(&header, offset_min);
+        if (record.offset < offset_min) continue;
         *spot = (struct record_spot){record.offset, record.timestamp_ms};
         break;
     }
     return record_iter_end(&iter);
+}
+
+enum record_fault record_look_up_time(struct compress_work *work,
+                                      struct view batch,
+                                      int64_t timestamp_ms,
+                                      int64_t offset_min,
+                                      struct record_spot *spot)
+{
+    struct batch_header header;
+    enum record_fault fault = record_find_time(work, batch, timestamp_ms, offset_min, spot);
+    if (fault == RECORD_OK || fault == RECORD_MEMORY || work->over_budget ||
+        batch_check(batch, BATCH_CHECK_CRC, &header) != RECORD_OK || header.magic < 2)
+        return fault;
+    if (header.max_timestamp >= timestamp_ms && batch_last_offset(&header) >= offset_min)
+        *spot = (struct record_spot){first_offset_from(&header, offset_min), header.max_timestamp};
+    return RECORD_OK;
 }
 
 enum record_fault record_find_latest(struct compress_work *work,
@@ -358,5 +383,5 @@ enum record_fault record_find_latest(struct compress_work *work,
     *spot = (struct record_spot){-1, BATCH_NO_TIMESTAMP};
     enum record_fault fault = batch_check(batch, 0, &header);
     if (fault != RECORD_OK) return fault;
-    return record_find_time(work, batch, header.max_timestamp, INT64_MIN, spot);
+    return record_look_up_time(work, batch, header.max_timestamp, INT64_MIN, spot);
 }

@@ -212,7 +212,7 @@ static enum tier_result search_batch(struct tier_load *load)
     struct compress_work work;
     compress_work_init(&work, load->cache->mem);
     enum record_fault fault =
-        record_find_time(&work, load->input.bytes, key->timestamp_ms, key->number, &spot);
+        record_look_up_time(&work, load->input.bytes, key->timestamp_ms, key->number, &spot);
     compress_work_free(&work);
     if (fault != RECORD_OK && fault != RECORD_MEMORY)
         return damaged(load, "a batch", "its records cannot be read");

@@ -30,7 +30,9 @@ struct query_work {
     int64_t start;               /* The log start offset. */
     int64_t max_timestamp_ms;    /* Of the segment, for LOG_MAX_TIMESTAMP. */
     int64_t searched_end;        /* The segments up to this offset have no match. */
-    bool met_empty_batch;        /* With a matching timestamp, or restored without one. */
+    /* The next segment may have the match: a batch has a matching maximum timestamp but no such
+     * record, or was restored empty and without a timestamp. */
+    bool searches_on;
     bool watching;
     bool over_budget;
     uint64_t budget; /* For decompression. The job moves to a compute thread for more. */
@@ -77,9 +79,9 @@ static int query_search_batch(struct log_query *query,
     struct query_work *work = query->work;
     bool latest = query->timestamp_ms == LOG_MAX_TIMESTAMP;
     int64_t wanted = latest ? work->max_timestamp_ms : query->timestamp_ms;
-    work->met_empty_batch |= scan->header.record_count == 0 && scan->header.max_timestamp < -1;
+    work->searches_on |= scan->header.record_count == 0 && scan->header.max_timestamp < -1;
     if (scan->header.max_timestamp < wanted) return LOG_NOT_FOUND;
-    work->met_empty_batch |=
+    work->searches_on |=
         scan->header.magic == 2 && scan->header.record_count == 0 && scan->header.producer_id < 0;
     if (batch_last_offset(&scan->header) < work->start) return LOG_NOT_FOUND;
     struct batch_header header = scan->header;
@@ -88,11 +90,13 @@ static int query_search_batch(struct log_query *query,
     if (!batch_crc_valid(&header, batch)) return LOG_E_DAMAGED;
 
     struct record_spot spot = {-1, -1};
-    enum record_fault fault = latest
-                                  ? record_find_latest(compress, batch, &spot)
-                                  : record_find_time(compress, batch, wanted, work->start, &spot);
+    enum record_fault fault =
+        latest ? record_find_latest(compress, batch, &spot)
+               : record_look_up_time(compress, batch, wanted, work->start, &spot);
     if (fault == RECORD_MEMORY) return LOG_E_MEMORY;
     if (fault != RECORD_OK) return LOG_E_DAMAGED;
+    work->searches_on |=
+        spot.offset < 0 && header.record_count > 0 && header.base_offset >= work->start;
     if (spot.offset < 0) return LOG_NOT_FOUND;
     query->offset = spot.offset;
     query->found_timestamp_ms = spot.timestamp_ms;
@@ -160,11 +164,11 @@ static void query_ran(struct io_op *op)
         return;
     }
     query->log->logs->in_flight--;
-    if (op->result == LOG_NOT_FOUND && work->met_empty_batch && log_is_readable(query->log) &&
+    if (op->result == LOG_NOT_FOUND && work->searches_on && log_is_readable(query->log) &&
         !query->log->logs->stopping) {
         log_file_release(work->file);
         work->file = NULL;
-        work->met_empty_batch = false;
+        work->searches_on = false;
         query_step(query);
         return;
     }
