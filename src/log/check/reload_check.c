@@ -69,7 +69,7 @@ bool reload_check_possible(const struct log *log)
 /* Replaying a log does not apply the expiration, and loading a snapshot does. */
 static bool is_expired(const struct log *log, const struct producer *producer)
 {
-    int64_t age_ms = io_wall_ms(log->logs->io) - producer->timestamp_ms;
+    int64_t age_ms = producers_age_ms(producer, io_wall_ms(log->logs->io));
     return producer->epoch < 0 ||
            (producer->txn_offset_first < 0 && age_ms >= log->config.producer_id_expiration_ms);
 }

@@ -83,7 +83,8 @@ bool logs_flush_turn(struct logs *logs, int64_t now_ms)
         logs->flusher->started = logs->flusher->unmarked = 0;
         logs->flusher->resume_points_wanted = false;
         if (due) {
-            logs->flusher->next_checkpoint_ms = now_ms + logs->options.checkpoint_interval_ms;
+            logs->flusher->next_checkpoint_ms =
+                log_after_ms(now_ms, logs->options.checkpoint_interval_ms);
             logs->changed.recovery_points = logs->changed.start_offsets = true;
             log_files_resize(logs);
             rounds_begin_pass(logs_rounds(logs, BACKGROUND_CHECKPOINT), &logs->flusher->round);
@@ -93,7 +94,8 @@ bool logs_flush_turn(struct logs *logs, int64_t now_ms)
     checkpoints_due(logs, CHECKPOINT_OF_STARTS, &logs->changed.start_offsets);
     checkpoints_due(logs, CHECKPOINT_OF_CLEANER, &logs->changed.cleaner_offsets);
     if (now_ms >= logs->flusher->next_watermark_ms) {
-        logs->flusher->next_watermark_ms = now_ms + logs->options.high_watermark_interval_ms;
+        logs->flusher->next_watermark_ms =
+            log_after_ms(now_ms, logs->options.high_watermark_interval_ms);
         checkpoints_due(logs, CHECKPOINT_OF_WATERMARKS, &logs->changed.high_watermarks);
     }
     if (!logs->flusher->sweep.active) return false;
@@ -105,6 +107,8 @@ bool logs_flush_turn(struct logs *logs, int64_t now_ms)
 void logs_flush_init(struct logs *logs)
 {
     rounds_join(logs_rounds(logs, BACKGROUND_CHECKPOINT), &logs->flusher->round);
-    logs->flusher->next_checkpoint_ms = logs->started_ms + logs->options.checkpoint_interval_ms;
-    logs->flusher->next_watermark_ms = logs->started_ms + logs->options.high_watermark_interval_ms;
+    logs->flusher->next_checkpoint_ms =
+        log_after_ms(logs->started_ms, logs->options.checkpoint_interval_ms);
+    logs->flusher->next_watermark_ms =
+        log_after_ms(logs->started_ms, logs->options.high_watermark_interval_ms);
 }

@@ -211,7 +211,7 @@ static bool append_must_roll(const struct append *append, const struct segment *
     if (config->cleanup_compact) segment_ms = MIN(segment_ms, config->max_compaction_lag_ms);
     int64_t waited_ms = append->in->wall_ms - active->created_wall_ms;
     if (active->first_known && active->first_timestamp_ms >= 0)
-        waited_ms = append->max_timestamp_ms - active->first_timestamp_ms;
+        waited_ms = MAX(append->max_timestamp_ms, -1) - active->first_timestamp_ms;
     return waited_ms > segment_ms - active->jitter_ms;
 }
 

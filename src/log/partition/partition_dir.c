@@ -214,7 +214,7 @@ bool log_dir_rename_finish(const struct log *log, const struct log_dir_rename *r
     const char *name = strrchr(stray ? rename->placeholder.text : rename->to.text, '/') + 1;
     int64_t delay_ms = stray ? 0 : log->config.file_delete_delay_ms;
     (void)log_missing_removed(log->directory, log->topic, log->partition);
-    return log_removal_add(log->directory, name, io_now_ms(log->logs->io) + delay_ms,
+    return log_removal_add(log->directory, name, log_after_ms(io_now_ms(log->logs->io), delay_ms),
                            stray ? 0 : log_size_bytes(log));
 }
 

@@ -398,7 +398,7 @@ static void expire_visit(void *context, struct map_node *node)
     const struct expiry *expiry = context;
     struct producer *producer = container_of(node, struct producer, node);
     bool silent =
-        expiry->wall_ms - producer->timestamp_ms >= expiry->expiration_ms || producer->epoch < 0;
+        producers_age_ms(producer, expiry->wall_ms) >= expiry->expiration_ms || producer->epoch < 0;
     if (silent && producer->txn_offset_first < 0) producer_forget(expiry->producers, producer);
 }
 

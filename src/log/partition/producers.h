@@ -155,6 +155,14 @@ int64_t producers_first_unstable(const struct producers *producers);
 /* The high watermark has risen: forget ended transactions below it. */
 void producers_watermark(struct producers *producers, int64_t offset);
 
+/* The time since the producer's last batch, whose timestamp may be any number. */
+static inline int64_t producers_age_ms(const struct producer *producer, int64_t wall_ms)
+{
+    int64_t age_ms = 0;
+    if (!__builtin_sub_overflow(wall_ms, producer->timestamp_ms, &age_ms)) return age_ms;
+    return producer->timestamp_ms < 0 ? INT64_MAX : INT64_MIN;
+}
+
 /* Forget producers without an open transaction that were silent for `expiration_ms`. O(n). */
 void producers_expire(struct producers *producers, int64_t wall_ms, int64_t expiration_ms);
 

@@ -47,6 +47,20 @@ static void snapshot_has_the_state_of_its_beginning(void **state)
     assert_int_equal(mem.used_bytes, 0);
 }
 
+static void producers_with_extreme_timestamps_expire_by_their_age(void **state)
+{
+    struct mem mem;
+    struct producers producers;
+    memory_init(&mem, 0);
+    producers_init(&producers, &mem, 1);
+    apply_all(&producers, 2, &(struct batch_header){.magic = 2, .max_timestamp = INT64_MIN});
+    apply_all(&producers, 1, &(struct batch_header){.magic = 2, .max_timestamp = INT64_MAX});
+    producers_expire(&producers, 1000, 1);
+    assert_non_null(producers_find(&producers, 0));
+    assert_null(producers_find(&producers, 1));
+    producers_free(&producers);
+}
+
 static void roll_writes_a_snapshot_of_many_slices(void **state)
 {
     struct rig *rig = *state;
@@ -98,6 +112,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(snapshot_has_the_state_of_its_beginning),
+        cmocka_unit_test(producers_with_extreme_timestamps_expire_by_their_age),
         cmocka_unit_test(marker_without_records_ends_no_compacted_transaction),
         cmocka_unit_test_setup_teardown(roll_writes_a_snapshot_of_many_slices, rig_open, rig_close),
     };

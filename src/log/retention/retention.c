@@ -447,8 +447,8 @@ void log_retention_init(struct logs *logs)
     const struct logs_options *options = &logs->options;
     list_init(&logs->retention->due);
     rounds_join(logs_rounds(logs, BACKGROUND_RETENTION), &logs->retention->round);
-    logs->retention->next_ms =
-        logs->started_ms + MIN(options->retention_interval_ms, options->initial_delay_ms);
+    logs->retention->next_ms = log_after_ms(
+        logs->started_ms, MIN(options->retention_interval_ms, options->initial_delay_ms));
 }
 
 int64_t logs_retention_turn(struct logs *logs, int64_t now_ms)
