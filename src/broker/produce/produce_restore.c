@@ -59,10 +59,10 @@ void produce_restore_audit(const struct produce_part *part, int16_t error)
     audit(part, log_topic(part->wait.replica->log), error);
 }
 
+/* The source may have stored any producer fields that a client sent. Only markers need an id. */
 static bool has_valid_producer(const struct batch_header *header)
 {
-    if (header->producer_id >= 0) return header->producer_epoch >= 0;
-    return (header->attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL)) == 0;
+    return header->producer_id >= 0 || (header->attributes & BATCH_CONTROL) == 0;
 }
 
 /* Whole batches with consecutive offsets, which fit one segment. The log checks the CRCs. */
