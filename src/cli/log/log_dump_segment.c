@@ -16,7 +16,10 @@ struct segment_walk {
     uint32_t position;
     int64_t last_offset; /* Of the batch before; -1: none. */
     int64_t last_record; /* Of the record before, in the same batch. */
+    int32_t last_delta;  /* Likewise. */
+    bool from_producer;
     bool stopped;
+    bool noted; /* The batch was reported as malformed. */
 };
 
 static const char *codec_name(uint8_t codec)
@@ -117,9 +120,46 @@ static void print_record(struct segment_walk *walk, const struct record *record)
     walk->stopped |= !dump_flush(dump);
 }
 
+/* Whether the batch's records are a producer's, which the server stores without needing them. */
+static bool is_from_producer(const struct segment_walk *walk)
+{
+    static const char *const own[] = {"__cluster_metadata", "__consumer_offsets",
+                                      "__transaction_state", "__share_group_state",
+                                      "__remote_log_metadata"};
+    for (size_t i = 0; i < ARRAY_SIZE(own); i++)
+        if (strcmp(walk->file->topic, own[i]) == 0) return false;
+    return walk->header.magic == 2 && (walk->header.attributes & BATCH_CONTROL) == 0 &&
+           strstr(walk->file->name, ".log") != NULL;
+}
+
+/* A malformed batch has a valid CRC, so it is not damaged and no repair would change it. */
+static void note_malformed(struct segment_walk *walk, const char *reason)
+{
+    struct dump *dump = walk->dump;
+    char text[256];
+    if (walk->noted) return;
+    walk->noted = true;
+    (void)snprintf(text, sizeof(text),
+                   "batch at offset %lld is stored as its producer sent it, but %s",
+                   (long long)walk->header.base_offset, reason);
+    dump->problem_line = true;
+    dump_line(dump, "note", "NOTE");
+    if (dump->json || dump->quiet) dump_text(dump, "path", walk->file->path);
+    dump_number(dump, "position", walk->position);
+    dump_text(dump, "text", text);
+    dump_end(dump);
+    dump->problem_line = false;
+}
+
 static void check_record(struct segment_walk *walk, const struct record *record)
 {
     const struct batch_header *header = &walk->header;
+    if (walk->from_producer) {
+        if (!batch_delta_follows(header, walk->last_delta, record->offset_delta))
+            note_malformed(walk, "its records have wrong offset deltas");
+        walk->last_delta = record->offset_delta;
+        return;
+    }
     if (walk->last_record >= 0 && record->offset <= walk->last_record)
         dump_problem(walk->dump, walk->file, walk->position, "offset %lld follows offset %lld",
                      (long long)record->offset, (long long)walk->last_record);
@@ -162,7 +202,10 @@ static void walk_records(struct segment_walk *walk)
             take_record(walk, &record);
         fault = legacy_iter_end(&iter);
     }
-    if (fault != RECORD_OK)
+    if (fault == RECORD_OK) return;
+    if (walk->from_producer && fault != RECORD_MEMORY)
+        note_malformed(walk, record_fault_text(fault));
+    else
         dump_problem(dump, walk->file, walk->position, "batch at offset %lld: %s",
                      (long long)walk->header.base_offset, record_fault_text(fault));
 }
@@ -198,7 +241,9 @@ static void take_batch(struct segment_walk *walk)
     if (wanted && !dump->quiet) print_batch(walk, fault != RECORD_CRC);
     check_batch(walk, fault);
     if (fault != RECORD_OK || (!wanted && !dump->quiet)) return;
-    walk->last_record = -1;
+    walk->last_record = walk->last_delta = -1;
+    walk->from_producer = is_from_producer(walk);
+    walk->noted = false;
     walk_records(walk);
 }
 
