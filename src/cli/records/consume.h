@@ -88,6 +88,8 @@ MUST_USE bool consume_print(struct consume_printer *printer, const rd_kafka_mess
 struct consume_part {
     rd_kafka_topic_t *topic; /* Not NULL: fetching has started. Unused in a group. */
     int64_t stop;            /* The first offset that is not printed. */
+    int64_t previous;        /* The row's `target` before the last record. */
+    bool wrong_deltas; /* A producer has given records wrong offsets, so they prove nothing. */
     bool done;
     bool added;              /* To its topic while the command ran. */
     bool behind_transaction; /* `stop` is where an open transaction begins. */

@@ -1,7 +1,10 @@
 /* consume_partitions.c - `dohle consume` without a group: nothing is committed.
  *
  * Without --follow, each partition ends at the offset that it had when the command began. */
+#include "admin/partition_io.h"
 #include "cli/records/consume.h"
+#include "gen/fetch_response.h"
+#include "record/batch.h"
 #include "sys/clock.h"
 
 #define BATCH_RECORDS 1000
@@ -91,6 +94,7 @@ static enum cli_exit start_fetching(struct reading *reading)
         struct consume_part *part = &consume->parts[i];
         part->done = row->error != KAFKA_NONE || row->target >= part->stop;
         if (part->done) continue;
+        part->previous = row->target;
         if (!consume->follow) reading->total += (uint64_t)(part->stop - row->target);
         if (start_partition(reading, i, row->target) != CLI_OK) return CLI_FAILED;
     }
@@ -132,13 +136,69 @@ static bool is_beyond_end(struct consume *consume, const struct offset_row *row,
            offset >= now.items->end;
 }
 
+static bool has_wrong_deltas(struct mem *mem, const struct batch_header *header, struct view batch)
+{
+    struct compress_work work;
+    struct record_iter iter;
+    struct record_brief record;
+    bool wrong = false;
+    compress_work_init(&work, mem);
+    record_iter_begin(&iter, &work, header, batch);
+    for (int32_t previous = -1; !wrong && record_next_brief(&iter, &record);
+         previous = record.offset_delta)
+        wrong = !batch_delta_follows(header, previous, record.offset_delta);
+    (void)record_iter_end(&iter);
+    compress_work_free(&work);
+    return wrong;
+}
+
+/* Whether an intact batch between `next` and the row's `target` has wrong offset deltas. */
+static bool find_wrong_deltas(struct client *client, const struct offset_row *row, int64_t next)
+{
+    struct arena response;
+    bool found = false;
+    arena_init(&response, client->cli->mem, 0);
+    for (int64_t asked = -1; !found && next > asked && next <= row->target;) {
+        struct talk_call call = client_call(client, &response);
+        struct partition_read read = {row->topic, row->partition, next,
+                                      .max_bytes = CONSUME_FETCH_BYTES};
+        const struct fetch_response_partition_data *data =
+            partition_io_read(&client->talk, &call, &read);
+        struct batch_scan scan = batch_scan_of(data == NULL ? VIEW_EMPTY : data->records);
+        struct batch_header header;
+        struct view batch;
+        asked = next;
+        while (!found && next <= row->target && batch_next(&scan, &header, &batch) &&
+               batch_crc_valid(&header, batch) && batch_last_offset(&header) >= next &&
+               batch_last_offset(&header) < row->end) {
+            found = header.magic == 2 && has_wrong_deltas(client->cli->mem, &header, batch);
+            next = batch_last_offset(&header) + 1;
+        }
+    }
+    arena_free(&response);
+    return found;
+}
+
 /* No CRC covers a batch's base offset, and a wrong one would end the partition early. False: that
  * was printed. A partition that is followed may be truncated, so its offsets prove nothing. */
-static bool check_offset(struct consume *consume, struct offset_row *row, int64_t offset)
+static bool check_offset(struct consume *consume, struct consume_part *part, int64_t offset)
 {
+    struct offset_row *row = &consume->rows.items[part - consume->parts];
     char detail[80];
+    if (part->wrong_deltas) return true;
     if (consume->follow || (offset >= row->target && !is_beyond_end(consume, row, offset))) {
+        part->previous = row->target;
         row->target = offset + 1;
+        return true;
+    }
+    part->wrong_deltas =
+        find_wrong_deltas(&consume->client, row, MAX(part->previous - 1, row->start));
+    if (part->wrong_deltas) {
+        cli_warn(
+            consume->client.cli,
+            "a producer has given records of %.*s-%d wrong offsets near offset %lld, so consumers may skip some of them",
+            (int)row->topic.size, (const char *)row->topic.data, row->partition,
+            (long long)part->previous);
         return true;
     }
     (void)snprintf(detail, sizeof(detail), "the next record has the offset %lld",
@@ -162,9 +222,11 @@ static bool take(struct reading *reading,
         if (consume->follow) reading->code = CLI_FAILED;
         return true;
     }
-    if (!check_offset(consume, &consume->rows.items[part - consume->parts], message->offset))
+    if (!check_offset(consume, part, message->offset)) return true;
+    const struct offset_row *row = &consume->rows.items[part - consume->parts];
+    if (message->offset >= part->stop &&
+        !(part->wrong_deltas && is_beyond_end(consume, row, message->offset)))
         return true;
-    if (message->offset >= part->stop) return true;
     if (!consume_print(&consume->printer, message)) {
         reading->code = CLI_FAILED;
         return false;
@@ -172,7 +234,7 @@ static bool take(struct reading *reading,
     consume->progress.records++;
     consume->progress.bytes += message->len + message->key_len;
     if (cli->out.size_bytes >= FLUSH_BYTES) reading->code = cli_flush(cli);
-    return message->offset + 1 >= part->stop;
+    return !part->wrong_deltas && message->offset + 1 >= part->stop;
 }
 
 /* True: an unfinished partition has made progress. */
