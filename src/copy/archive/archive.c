@@ -8,6 +8,8 @@
 #include "record/crc.h"
 
 #define CACHE_BYTES (16U << 20) /* For manifests, which a restore reads several times. */
+#define RATIO_MAX   (ZSTD_BLOCKSIZE_MAX / 4ULL) /* A block with content takes at least four bytes. \
+                                                 */
 
 struct view archive_compress(struct view text, struct view base, struct arena *arena)
 {
@@ -34,7 +36,7 @@ static enum archive_result decompress(struct archive *archive,
                                       struct view *bytes)
 {
     unsigned long long size = ZSTD_getFrameContentSize(bytes->data, bytes->size);
-    if (size > INT32_MAX / 2)
+    if (size > MIN(INT32_MAX / 2, bytes->size * RATIO_MAX))
         return archive_store_damaged(&archive->store, name, "is no valid zstd frame");
     void *text = backup_get(arena, size);
     ZSTD_DCtx *context = ZSTD_createDCtx();

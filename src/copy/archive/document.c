@@ -262,6 +262,10 @@ static bool read_text(const struct json_node *object,
     char name[64];
     (void)snprintf(name, sizeof(name), "%sBase64", member->name);
     value = json_tree_get(object, name);
+    if (value == NULL && member->optional) {
+        *out = (struct view){0};
+        return true;
+    }
     if (!json_tree_is(value, JSON_TREE_STRING)) return false;
     uint8_t *bytes = backup_get(arena, (size_t)value->size + 4);
     int64_t size = json_base64(value->text, value->size, bytes);
@@ -282,7 +286,7 @@ static bool read_member(const struct json_node *object,
                         void *out)
 {
     const struct json_node *value = json_tree_get(object, member->name);
-    if (value == NULL && member->optional) return true;
+    if (value == NULL && member->optional && member->kind != KIND_TEXT) return true;
     switch (member->kind) {
     case KIND_INTEGER: return read_integer(value, member, out);
     case KIND_BOOLEAN:
