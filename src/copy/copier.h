@@ -38,10 +38,10 @@ struct copier_destination {
 struct copier {
     struct copy_job *job;
     struct copier_destination *destination;
-    long long bytes_per_second;          /* 0: no limit. */
-    int64_t due_us;                      /* When the limit allows the next chunk; monotonic. */
-    int64_t offsets_total, offsets_done; /* For the progress line. The source sets the total. */
-    uint64_t total_bytes;                /* Since copier_init(). */
+    long long bytes_per_second;           /* 0: no limit. */
+    int64_t due_us;                       /* When the limit allows the next chunk; monotonic. */
+    uint64_t offsets_total, offsets_done; /* For the progress line. The source sets the total. */
+    uint64_t total_bytes;                 /* Since copier_init(). */
     struct copy_progress progress;
 };
 

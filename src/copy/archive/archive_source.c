@@ -101,7 +101,7 @@ static bool pass_chunks(struct archive_scan *scan, const struct backup_object *o
 enum copy_result archive_source_copy(struct archive_source *from, struct copier *copier)
 {
     struct reader reader = {.from = from, .copier = copier};
-    int64_t offsets = 0;
+    uint64_t offsets = 0;
     reader.scan = (struct archive_scan){from->archive, select_chunks,
                                         .take_object = copier == NULL ? NULL : pass_chunks};
     from->size_bytes = 0;
