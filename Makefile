@@ -229,17 +229,17 @@ $(EMBEDDING): private CFLAGS += $(if $(LTO),-fno-lto)
 # In its depend mode, ccache does not notice that an embedded file has changed.
 $(EMBEDDING): private export CCACHE_DISABLE = 1
 
-# The same in every kind of build: libprotobuf is not instrumented, and it throws exceptions.
+# It throws exceptions, so it has its own flags. Like libprotobuf it is not instrumented, except for libFuzzer.
 # Its files are compiled as one, because libprotobuf's headers take most of the time.
 ADAPTER_SOURCES := $(wildcard src/serde/*.cc)
 ADAPTER := $(B)/src/serde/protobuf_adapter.pic
 $(ADAPTER): $(ADAPTER_SOURCES) $(wildcard src/serde/protobuf_*.h) src/schemas/proto_flat.h src/text/json_tree/json_tree.h src/text/json_tree/json_number.h
 	@mkdir -p $(@D)
 	$(call step,CXX)$(CXX) -Isrc $(call cflags,protobuf) -std=c++17 -Wall -Wextra $(if $(STRICT),-Werror) -O1 -DNDEBUG $(filter-out -fPIE,$(HARDEN)) -fPIC -fvisibility=hidden \
-		$(addprefix -include ,$(filter-out $<,$(ADAPTER_SOURCES))) -c $< -o $@
+		$(if $(FUZZ),-g1 $(SANFLAGS)) $(addprefix -include ,$(filter-out $<,$(ADAPTER_SOURCES))) -c $< -o $@
 
 $(B)/src/serde/protobuf_adapter.so: $(ADAPTER)
-	$(call step,LINK)$(CXX) -shared -s -Wl,-z,now,-z,relro,-z,noexecstack $^ $(call libs,protobuf) -o $@
+	$(call step,LINK)$(CXX) -shared $(if $(FUZZ),,-s) -Wl,-z,now,-z,relro,-z,noexecstack $^ $(call libs,protobuf) -o $@
 
 # Another PLATFORM in the same folder needs a new archive, although no object is newer.
 $(B)/platform.$(PLATFORM):
@@ -445,12 +445,13 @@ install: build $(B)/include/dohle-wire.h
 
 # ---- fuzzing: test/fuzz/x.c is a target of libFuzzer; test/fuzz/run builds (clang, FUZZ=1) and runs them
 LINK_FUZZ = -Wl,--start-group $(B)/libcli.a $(B)/libdohle.a $(B)/libgen.a -Wl,--end-group
-$(B)/fuzz/%: test/fuzz/%.c $(B)/libcli.a $(B)/libdohle.a $(B)/libgen.a
+FUZZ_FILES := $(wildcard test/fuzz/*.h test/fuzz/serde/*)
+$(B)/fuzz/%: test/fuzz/%.c $(FUZZ_FILES) $(B)/libcli.a $(B)/libdohle.a $(B)/libgen.a
 	@mkdir -p $(@D)
 	$(call step,LINK)$(CC) $(CPPFLAGS) $(CFLAGS) -fsanitize=fuzzer -fsanitize-link-c++-runtime $(LDFLAGS) $< $(LINK_FUZZ) $(LIBS) -o $@
 
 # The same targets without libFuzzer, for ./dev test.
-$(B)/replay/%: test/fuzz/%.c test/fuzz/replay/replay.c $(B)/libcli.a $(B)/libdohle.a $(B)/libgen.a
+$(B)/replay/%: test/fuzz/%.c test/fuzz/replay/replay.c $(FUZZ_FILES) $(B)/libcli.a $(B)/libdohle.a $(B)/libgen.a
 	@mkdir -p $(@D)
 	$(call step,LINK)$(CC) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS) $(filter %.c,$^) $(LINK_FUZZ) $(LIBS) -o $@
 
