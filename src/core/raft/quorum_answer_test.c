@@ -471,7 +471,8 @@ static void test_describe(void **state)
 
 static int16_t add_voter(struct rig *rig, int32_t id, const char *listener, const char *cluster)
 {
-    struct add_raft_voter_request_listener at = {.name = view_of_string(listener)};
+    struct add_raft_voter_request_listener at = {.name = view_of_string(listener),
+                                                 .host = VIEW("h")};
     struct add_raft_voter_request in;
     struct add_raft_voter_response out;
     wire_defaults(&wire_add_raft_voter_request, &in);
@@ -502,7 +503,7 @@ static int16_t remove_voter(struct rig *rig, int32_t id, uint8_t directory)
 
 static int16_t update_voter(struct rig *rig, int32_t id, int32_t epoch, int16_t max)
 {
-    struct update_raft_voter_request_listener at = {.name = VIEW("CONTROLLER")};
+    struct update_raft_voter_request_listener at = {.name = VIEW("CONTROLLER"), .host = VIEW("h")};
     struct update_raft_voter_request in;
     struct update_raft_voter_response out;
     wire_defaults(&wire_update_raft_voter_request, &in);
@@ -572,6 +573,8 @@ static void test_new_voter_endpoints(void **state)
     const struct quorum_endpoint other = {VIEW("OTHER"), VIEW("localhost"), 9095};
     assert_int_equal(add_voter_at(own, other), KAFKA_NONE);
     assert_int_equal(add_voter_at(leader, other), KAFKA_INVALID_REQUEST);
+    assert_int_equal(add_voter_at((struct quorum_endpoint){own.name, VIEW_EMPTY, 1}, other),
+                     KAFKA_INVALID_REQUEST);
     assert_int_equal(add_voter_at(own, (struct quorum_endpoint){longest, other.host, 1}),
                      KAFKA_INVALID_REQUEST);
     assert_int_equal(add_voter_at(own, (struct quorum_endpoint){other.name, longest, 1}),

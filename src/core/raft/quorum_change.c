@@ -210,8 +210,9 @@ static bool is_complete(const struct quorum *q, const struct quorum_voter *voter
         if (voter->endpoints[i].name.size > LISTENER_NAME_BYTES ||
             voter->endpoints[i].host.size > QUORUM_HOST_BYTES)
             return false;
-    return voter->id >= 0 && !uuid_is_zero(voter->directory) &&
-           quorum_voter_endpoint(voter, quorum_listener(q)) != NULL;
+    const struct quorum_endpoint *endpoint = quorum_voter_endpoint(voter, quorum_listener(q));
+    return voter->id >= 0 && !uuid_is_zero(voter->directory) && endpoint != NULL &&
+           endpoint->host.size > 0;
 }
 
 /* `invalid` says what the request lacks, or is null. */
@@ -304,6 +305,11 @@ static int16_t store_update(struct quorum *q, const struct quorum_voter *voter)
         return begin(q, VOTERS_APPENDING, set_with(q, quorum_set(q), voter->id, voter), false)
             .error;
     }
+    /* An upgrade stores this directory id, and a voter with another one could no longer vote. */
+    const struct quorum_replica *replica = quorum_replica_of(q, listed);
+    if (replica != NULL && !uuid_is_zero(replica->directory) &&
+        !uuid_equal(replica->directory, voter->directory))
+        return KAFKA_VOTER_NOT_FOUND;
     struct voter_set *set = set_with(q, reported_voters(q), voter->id, voter);
     if (set == NULL) return KAFKA_REQUEST_TIMED_OUT;
     quorum_voters_free(q->mem, q->reported);

@@ -124,7 +124,7 @@ struct quorum {
     int64_t split_since_ms,
         split_ms;       /* The first and the latest announcement; see quorum_is_split(). */
     uint32_t elections; /* Begun since this node last had a leader. */
-    uint8_t routes[QUORUM_VOTERS_MAX]; /* By voter: 0, or 1 + the bootstrap server to ask. */
+    uint8_t routes[QUORUM_VOTERS_MAX]; /* By voter: 0, or 1 + the configured server to ask. */
 
     /* Of the leader. */
     int64_t epoch_start;

@@ -1,10 +1,13 @@
-"""A quorum-state file that is valid but wrong."""
+"""A quorum-state file or a voter set that is valid but wrong, and the requests that could store one."""
+import base64
 import json
+import re
 
 import pytest
+from dohle import free_port
 from nodes import Cluster, wait_for
 
-INVALID_REQUEST, INCONSISTENT_VOTER_SET = 42, 94
+INVALID_REQUEST, INCONSISTENT_VOTER_SET, VOTER_NOT_FOUND = 42, 94, 127
 
 
 def ask_quorum(node, api, version, partition):
@@ -62,3 +65,31 @@ def test_all_nodes_follow_after_the_highest_epoch_that_a_request_can_set():
         cluster.active_controller().stop()
         wait_for("the next election", cluster.quorum)
         cluster.create_topic("u")
+
+
+def update_voter(cluster, leader, voter, port, directory_id=None):
+    stored = re.search(r"^directory\.id=(.+)$", (voter.directory / "meta.properties").read_text(), re.M)[1]
+    return leader.request("UpdateRaftVoter", 0, {
+        "ClusterId": cluster.id, "CurrentLeaderEpoch": cluster.quorum()["LeaderEpoch"], "VoterId": voter.id,
+        "VoterDirectoryId": directory_id or base64.urlsafe_b64decode(stored + "=="), "KRaftVersionFeature": {"MaxSupportedVersion": 1},
+        "Listeners": [{"Name": "CONTROLLER", "Host": "127.0.0.1", "Port": port}]})["ErrorCode"]
+
+
+def test_an_upgraded_quorum_elects_a_leader_despite_wrong_reports_of_its_voters():
+    # The voters correct their entries only after a whole fetch timeout with the same leader.
+    settings = {"controller.quorum.fetch.timeout.ms": 600000, "controller.quorum.election.timeout.ms": 200}
+    with Cluster(controllers=["dohle"] * 3, settings=settings) as cluster:
+        leader = cluster.start().active_controller()
+        followers = [node for node in cluster.nodes if node is not leader]
+        wait_for("all voters to fetch", lambda: all(voter["LogEndOffset"] > 0 for voter in cluster.quorum()["CurrentVoters"]))
+        for voter in followers:
+            assert update_voter(cluster, leader, voter, voter.controller_port, b"D" * 16) == VOTER_NOT_FOUND
+            assert update_voter(cluster, leader, voter, free_port()) == 0
+        upgrade = {"FeatureUpdates": [{"Feature": "kraft.version", "MaxVersionLevel": 1, "UpgradeType": 1}]}
+        wait_for("the upgrade", lambda: leader.request("UpdateFeatures", 2, upgrade)["ErrorCode"] == 0)
+        cluster.settle()
+        cluster.kill(cluster.nodes)
+        cluster.settings["controller.quorum.fetch.timeout.ms"] = 2000
+        for voter in followers:
+            voter.launch()
+        assert cluster.active_controller() in followers
