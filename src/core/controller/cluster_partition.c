@@ -255,6 +255,7 @@ enum step_result cluster_alter_partition(struct cluster *cluster,
 struct assigning {
     struct cluster *cluster;
     struct step *step;
+    struct names *changed; /* For change_claim(). */
     int32_t broker;
     struct uuid directory;
 };
@@ -284,6 +285,7 @@ static int16_t assigning_check(const struct assigning *assigning,
         !replacement_plan_can_spare(cluster->image, partition, assigning->broker,
                                     cluster_topic_min_insync(cluster, topic->name)))
         return KAFKA_NOT_ENOUGH_REPLICAS;
+    if (!change_claim(assigning->step, assigning->changed, partition)) return KAFKA_INVALID_REQUEST;
     return step_room(assigning->step) < 2 ? KAFKA_REQUEST_TIMED_OUT : KAFKA_NONE;
 }
 
@@ -353,6 +355,15 @@ static bool assigning_directory(const struct assigning *assigning,
     return true;
 }
 
+static uint32_t assigning_count(const struct assign_replicas_to_dirs_request *in)
+{
+    uint32_t count = 0;
+    for (int32_t i = 0; i < in->directories.count; i++)
+        for (int32_t t = 0; t < in->directories.items[i].topics.count; t++)
+            count += (uint32_t)MAX(in->directories.items[i].topics.items[t].partitions.count, 0);
+    return count;
+}
+
 enum step_result cluster_assign_directories(struct cluster *cluster,
                                             struct step *step,
                                             const struct assign_replicas_to_dirs_request *in,
@@ -370,10 +381,14 @@ enum step_result cluster_assign_directories(struct cluster *cluster,
 
     size_t count = (size_t)MAX(in->directories.count, 0);
     out->directories.items = step_get(step, (count + 1) * sizeof(out->directories.items[0]));
-    if (out->directories.items == NULL) return STEP_E_MEMORY;
+    struct names changed;
+    if (out->directories.items == NULL ||
+        !change_claims_init(cluster, step, &changed, assigning_count(in)))
+        return STEP_E_MEMORY;
     out->directories.count = (int32_t)count;
     for (size_t i = 0; i < count; i++) {
-        struct assigning assigning = {cluster, step, in->broker_id, in->directories.items[i].id};
+        struct assigning assigning = {cluster, step, &changed, in->broker_id,
+                                      in->directories.items[i].id};
         if (!assigning_directory(&assigning, &in->directories.items[i], &out->directories.items[i]))
             return STEP_E_MEMORY;
     }

@@ -109,6 +109,12 @@ def test_a_request_changes_an_isr_once(controller):
     assert results[1]["ErrorCode"] == INVALID_REQUEST
 
 
+def test_a_request_assigns_a_replica_to_one_directory(controller):
+    topics = [{"TopicId": controller.create("t", assignment=[[1, 2]]), "Partitions": [{"PartitionIndex": 0}]}]
+    response = controller.ask_as(1, "AssignReplicasToDirs", 0, Directories=[{"Id": uuids(n, 1)[0], "Topics": topics} for n in (99, 1)])
+    assert values_of(response["Directories"], "ErrorCode") == [0, INVALID_REQUEST]
+
+
 def test_a_replica_cannot_use_up_the_leader_epochs(controller):
     topic_id = controller.create("t", assignment=[[1]])
     for epoch in [*range(4000000, INT32_MAX, 4000000), 2147000000]:
