@@ -7,6 +7,8 @@
 #include <cmocka.h>
 
 #include "copy/archive/document.h"
+#include "io/backend.h"
+#include "io/object_backend.h"
 #include "sys/memory.h"
 
 #define MANIFEST(members)                                                                          \
@@ -18,7 +20,7 @@ static struct arena arena;
 
 static int set_up(void **state)
 {
-    memory_init(&mem, 64U << 20);
+    memory_init(&mem, 256U << 20);
     arena_init(&arena, &mem, 0);
     return 0;
 }
@@ -64,6 +66,63 @@ static void reads_an_optional_string_in_base64(void **state)
     assert_int_equal(manifest.oldest_data.size, 0);
 }
 
+/* A store in which every object has this size. */
+static uint64_t object_bytes;
+
+static void submit(struct io_object_store *store,
+                   struct io_object_op *op,
+                   const struct io_object_request *request)
+{
+    op->object_bytes = object_bytes;
+    op->result = (int64_t)MIN(request->size, object_bytes - MIN(request->offset, object_bytes));
+    op->in_flight = false;
+}
+
+static void close_store(struct io_object_store *store)
+{
+}
+
+static int open_store(struct io *io,
+                      const struct io_object_config *config,
+                      struct io_object_store **out,
+                      char error[IO_OBJECT_ERROR_BYTES])
+{
+    static const struct io_object_methods methods = {.submit = submit, .close = close_store};
+    static struct io_object_store store = {.methods = &methods};
+    *out = &store;
+    return 0;
+}
+
+static uint32_t no_events(struct io *io, int64_t until_ms)
+{
+    return 0;
+}
+
+static uint32_t read_size(int64_t position, int64_t size_bytes)
+{
+    static const struct io_backend backend = {.turn = no_events, .object_open = open_store};
+    struct io io = {.backend = &backend};
+    struct copy_job job = {.mem = &mem, .io = &io};
+    struct archive_range range = {VIEW("data"), position + size_bytes, position, size_bytes};
+    struct archive_store store;
+    struct view bytes;
+    assert_int_equal(archive_store_open(&job, "/archive", ARCHIVE_EXISTING, &store), JOB_OK);
+    assert_true(archive_store_prefetch(&store, range));
+    assert_int_equal(archive_store_read(&store, range, &bytes), ARCHIVE_OK);
+    archive_store_close(&store);
+    return bytes.size;
+}
+
+static void reads_only_what_an_object_has(void **state)
+{
+    object_bytes = 100;
+    assert_int_equal(read_size(10, INT32_MAX), 90);
+    assert_int_equal(read_size(200, INT32_MAX), 0);
+    object_bytes = 70 << 20;
+    assert_int_equal(read_size(1 << 20, 65 << 20), 65 << 20);
+    assert_int_equal(read_size(1 << 20, INT32_MAX), 69 << 20);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -71,6 +130,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(allocates_nothing_for_an_impossible_content_size),
         TEST(reads_a_frame_of_the_highest_ratio),
+        TEST(reads_only_what_an_object_has),
         TEST(reads_an_optional_string_in_base64),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

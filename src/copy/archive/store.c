@@ -15,6 +15,7 @@
 #define IN_FLIGHT_BYTES  (48U << 20)
 #define LARGE_BYTES      (256U << 10) /* A smaller read is not held back by IN_FLIGHT_BYTES. */
 #define FIRST_READ_BYTES 65536        /* Of an object whose size is unknown. */
+#define FIRST_READ_MAX   (64 << 20)   /* A manifest may overstate the size. */
 #define ENCRYPTION_BYTES 4096         /* More than encryption adds to an object. */
 #define PREFIX_BYTES_MAX 512
 #define KEY_PROBES       3U /* States that a key must fail to open to count as wrong. */
@@ -168,11 +169,23 @@ static bool reads_whole(const struct archive_store *store, struct archive_range 
 static struct archive_range stored_range(const struct archive_store *store,
                                          struct archive_range range)
 {
-    if (!reads_whole(store, range)) return range;
-    range.position = 0;
-    range.size_bytes =
-        range.object_bytes == 0 ? FIRST_READ_BYTES : range.object_bytes + ENCRYPTION_BYTES;
+    if (reads_whole(store, range)) {
+        range.position = 0;
+        range.size_bytes =
+            range.object_bytes == 0 ? FIRST_READ_BYTES : range.object_bytes + ENCRYPTION_BYTES;
+    }
+    range.size_bytes = MIN(range.size_bytes, FIRST_READ_MAX);
     return range;
+}
+
+/* The bytes to request once the object's size is known. */
+static int64_t present_bytes(const struct archive_store *store,
+                             struct archive_range range,
+                             uint64_t object_bytes)
+{
+    int64_t size_bytes = (int64_t)MIN(object_bytes, (uint64_t)INT64_MAX);
+    return reads_whole(store, range) ? size_bytes
+                                     : MIN(range.size_bytes, size_bytes - range.position);
 }
 
 static struct archive_request *find_read(struct archive_store *store, struct archive_range range)
@@ -228,9 +241,9 @@ static int64_t read_stored(struct archive_store *store, struct archive_range ran
     sink_init(&own.buffer, store->job->mem, INT32_MAX);
     if (read == NULL) start_read(store, read = &own, stored);
     wait_for(store, &read->op);
-    if (read->op.result >= 0 && reads_whole(store, range) &&
-        read->op.object_bytes > (uint64_t)stored.size_bytes) {
-        stored.size_bytes = (int64_t)read->op.object_bytes;
+    int64_t size_bytes = present_bytes(store, range, read->op.object_bytes);
+    if (read->op.result >= 0 && size_bytes > stored.size_bytes) {
+        stored.size_bytes = size_bytes;
         start_read(store, read, stored);
         wait_for(store, &read->op);
     }
