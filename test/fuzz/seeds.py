@@ -304,6 +304,15 @@ def archive_objects(vector):
     return objects
 
 
+def integers(value):
+    """Each integer member within nested JSON, as its object and its name."""
+    for name, member in value.items() if isinstance(value, dict) else enumerate(value):
+        if isinstance(member, (dict, list)):
+            yield from integers(member)
+        elif type(member) is int:
+            yield value, name
+
+
 def seed_archive():
     """See archive.c for the first byte."""
     def pack(options, objects):
@@ -320,6 +329,13 @@ def seed_archive():
     text = json.dumps(whole[manifest]).encode()
     yield pack(0, {**whole, manifest: b"\x28\xb5\x2f\xfd\xa0" + struct.pack("<I", len(text)) + struct.pack("<I", len(text) << 3 | 1)[:3] + text})
     yield pack(0xa4, {**whole, data: b"DBE1" + struct.pack(">I", 256) + bytes(300)})
+    # Mutations of the text seldom reach the limits of a number.
+    for owner, name in list(integers(whole)):
+        usual = owner[name]
+        for edge in (usual + 1, 2 ** 31 - 1, 2 ** 62 - 1):
+            owner[name] = edge
+            yield pack(1, whole)
+        owner[name] = usual
     topic = whole[state]["topics"][0]
     topic.update(configs=[{"name": "a", "value": None}], keptMs=1, partitions=[{**topic["partitions"][0], "previous": topic["partitions"]}] * 3)
     departed = [{"name": "u", "id": topic["id"], "lastPoint": 1, "nextPoint": 2, "timeMs": 1, "offsets": 1}]
