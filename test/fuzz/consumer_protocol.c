@@ -31,8 +31,9 @@ static void set_up(void)
     memory_init(&image_mem, 0);
     image = image_new(&image_mem, 1);
     assert(image != NULL);
-    for (uint8_t i = 0; i < ARRAY_SIZE(topics); i++) {
-        struct topic_record topic = {.name = view_of_string(topics[i]), .topic_id.bytes = {9 - i}};
+    for (uint32_t i = 0; i < ARRAY_SIZE(topics); i++) {
+        struct topic_record topic = {.name = view_of_string(topics[i]),
+                                     .topic_id.bytes = {(uint8_t)(9 - i)}};
         struct step_record record = {
             .value = {.message = &wire_topic_record, .value = &topic}
         };

@@ -19,7 +19,8 @@ struct report {
 static void keep(void *context, const struct otlp_point *point)
 {
     struct report *report = context;
-    assert(++report->point_count <= OTLP_POINTS_MAX);
+    assert(report->point_count < OTLP_POINTS_MAX);
+    report->point_count++;
     report->kept_count += telemetry_keep(report->telemetry, report->instance, point);
 }
 
