@@ -8,9 +8,8 @@
 #include "record/crc.h"
 
 #define CACHE_BYTES (16U << 20) /* For manifests, which a restore reads several times. */
-#define RATIO_MAX                                                                                  \
-    (ZSTD_BLOCKSIZE_MAX / 4ULL) /* A block with content takes at least four bytes.                 \
-                                 */
+/* A block with content takes at least four bytes. */
+#define RATIO_MAX (ZSTD_BLOCKSIZE_MAX / 4ULL)
 
 struct view archive_compress(struct view text, struct view base, struct arena *arena)
 {
