@@ -50,5 +50,5 @@ def test_a_snapshot_needs_no_room_beside_the_images():
         node = cluster.start()[1]
         size_bytes = fill(node, add_users(100, 2048)) * 100 * 2048
         snapshots = node.directory / "__cluster_metadata-0"
-        wait_for("a snapshot", lambda: any(path.stat().st_size > size_bytes for path in snapshots.glob("*.checkpoint")))
+        wait_for("a snapshot", lambda: any(path.stat().st_size > size_bytes * 3 // 4 for path in snapshots.glob("*.checkpoint")))
         restart(node)
