@@ -1,7 +1,8 @@
 /* quorum_election.c - roles, votes and timeouts; the diagram is in quorum.h.
  *
  * Invariants: the epoch never falls; within an epoch a known leader never changes, and neither does
- * the vote while no leader is known. The first two do not hold for a leader that was refused. */
+ * the vote while no leader is known. The first two do not hold for a leader that was refused, nor
+ * the second for an unproven one. */
 #include "core/raft/quorum_answer.h"
 #include "core/raft/quorum_internal.h"
 #include "gen/errors.h"
@@ -160,6 +161,16 @@ static void set_leader_endpoint(struct quorum *q, struct quorum_claim claim)
                                          view_of(q->leader_host, claim.host.size), claim.port};
 }
 
+/* Any request can name a leader. One that has given this node nothing in this epoch, and cannot be
+ * fetched from, must not keep it from following the real one. */
+static bool leader_is_unproven(const struct quorum *q, const struct quorum_log *log)
+{
+    if (q->leader_id == quorum_self(q)->id || q->heard.epoch == q->epoch ||
+        log->last_epoch == q->epoch)
+        return false;
+    return q->role != QUORUM_FOLLOWER || q->fetcher.leader_failed;
+}
+
 bool quorum_learn(struct quorum *q, const struct quorum_event *event, struct quorum_claim claim)
 {
     assert(claim.epoch >= q->epoch);
@@ -171,8 +182,9 @@ bool quorum_learn(struct quorum *q, const struct quorum_event *event, struct quo
     }
     if (claim.leader_id < 0) return true;
     if (q->leader_id >= 0 && q->leader_id != claim.leader_id) {
-        if (!quorum_is_refused(q, q->epoch, q->leader_id) || claim.leader_id == quorum_self(q)->id)
-            return false;
+        bool replaceable =
+            quorum_is_refused(q, q->epoch, q->leader_id) || leader_is_unproven(q, event->log);
+        if (!replaceable || claim.leader_id == quorum_self(q)->id) return false;
         q->leader_id = -1;
         q->leader = (struct quorum_endpoint){0};
         enter_role(q, QUORUM_UNATTACHED, q->timeout_ms);

@@ -7,6 +7,8 @@
 #include <cmocka.h>
 
 #include "core/raft/quorum_answer.h"
+#include "gen/begin_quorum_epoch_request.h"
+#include "gen/begin_quorum_epoch_response.h"
 #include "gen/errors.h"
 #include "gen/vote_request.h"
 #include "gen/vote_response.h"
@@ -276,6 +278,38 @@ static void test_votes_of_three(void **state)
     rig_close(&rig);
 }
 
+/* The stored leader of the epoch is 9, which has no address, or 3. Then node 1 claims it. */
+static void test_second_leader(void **state)
+{
+    static const struct {
+        int32_t stored_leader, epoch, leader;
+    } cases[] = {
+        {9, 8, 1},
+        {9, 4, 9}, /* The log has its records. */
+        {3, 8, 3}, /* No Fetch has failed yet. */
+        {2, 8, 2},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct rig rig;
+        struct begin_quorum_epoch_request_partition_data claim = {.leader_id = 1,
+                                                                  .leader_epoch = cases[i].epoch};
+        struct begin_quorum_epoch_request_topic_data topic = {
+            .topic_name = VIEW(QUORUM_TOPIC), .partitions = {&claim, 1}
+        };
+        struct begin_quorum_epoch_request in = {
+            .cluster_id = VIEW_NULL, .voter_id = 2, .topics = {&topic, 1}
+        };
+        struct begin_quorum_epoch_response out = {0};
+        rig_open_three(&rig,
+                       &(struct quorum_stored){cases[i].stored_leader, cases[i].epoch, -1, {{0}}});
+        assert_int_equal(quorum_begin_epoch(rig.quorum, &rig.event, &in, &out), QUORUM_ANSWERED);
+        assert_int_equal(out.topics.items[0].partitions.items[0].error_code,
+                         cases[i].leader == 1 ? KAFKA_NONE : KAFKA_INCONSISTENT_VOTER_SET);
+        assert_int_equal(quorum_followed(rig.quorum), cases[i].leader);
+        rig_close(&rig);
+    }
+}
+
 static void test_invalid_voter_lists(void **state)
 {
     static const char *const lists[] = {"a", "a:", "a:65536", "x@a:1", "1@a:1,", "2147483648@a:1"};
@@ -290,15 +324,11 @@ static void test_invalid_voter_lists(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_fresh),
-        cmocka_unit_test(test_restart),
-        cmocka_unit_test(test_candidate),
-        cmocka_unit_test(test_stale_state),
-        cmocka_unit_test(test_voters_record),
-        cmocka_unit_test(test_stored_text),
-        cmocka_unit_test(test_initial_role),
-        cmocka_unit_test(test_votes_of_three),
-        cmocka_unit_test(test_invalid_voter_lists),
+        cmocka_unit_test(test_fresh),         cmocka_unit_test(test_restart),
+        cmocka_unit_test(test_candidate),     cmocka_unit_test(test_stale_state),
+        cmocka_unit_test(test_voters_record), cmocka_unit_test(test_stored_text),
+        cmocka_unit_test(test_initial_role),  cmocka_unit_test(test_votes_of_three),
+        cmocka_unit_test(test_second_leader), cmocka_unit_test(test_invalid_voter_lists),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

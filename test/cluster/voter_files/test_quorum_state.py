@@ -49,6 +49,19 @@ def test_a_broker_ignores_an_epoch_that_its_log_does_not_have():
         cluster.create_topic("t", replicas=1)
 
 
+def test_a_voter_finds_the_real_leader_of_an_epoch_for_which_it_has_stored_another():
+    with Cluster(combined=["dohle"] * 3) as cluster:
+        cluster.start().kill(cluster.nodes)
+        for node in cluster[1], cluster[2]:
+            node.launch()
+        quorum = wait_for("an election", cluster.quorum)
+        path = cluster[3].directory / "__cluster_metadata-0" / "quorum-state"
+        state = {**json.loads(path.read_text()), "leaderId": 3 - quorum["LeaderId"], "leaderEpoch": quorum["LeaderEpoch"], "votedId": -1}
+        path.write_text(json.dumps(state, separators=(",", ":")) + "\n")
+        cluster[3].launch()
+        wait_for("node 3 to be ready", cluster[3].ready)
+
+
 def vote(node, epoch):
     return ask_quorum(node, "Vote", 2, {"ReplicaEpoch": epoch, "ReplicaId": 7})["ErrorCode"]
 
