@@ -53,7 +53,8 @@ static int16_t turn_error(enum record_fault fault)
     }
 }
 
-/* Convert batches until the budget ends, or on the long lane until there is a message. */
+/* Convert batches until the budget ends, or on the long lane until there is a message. A batch that
+ * cannot be converted is an error only if no message precedes it. */
 static enum record_fault convert_batches(struct fetch_old *old,
                                          struct compress_work *work,
                                          struct view batches)
@@ -69,7 +70,7 @@ static enum record_fault convert_batches(struct fetch_old *old,
         if (before > 0 && old->lane == IO_COMPUTE_LONG) break;
         if (!compress_work_spend(work, (uint64_t)batch.size * BYTE_UNITS)) break;
         enum record_fault fault = legacy_downgrade(work, batch, magic, offset, out);
-        if (work->over_budget || (fault == RECORD_ZSTD_OLD && before > 0)) {
+        if (work->over_budget || (fault != RECORD_OK && before > 0)) {
             out->size_bytes = before;
             break;
         }

@@ -21,6 +21,7 @@ from topic_client import ask, create, delete, fetch, list_offsets, try_produce
 LONG_MAX, INT_MAX = 2**63 - 1, 2**31 - 1
 GZIP, APPEND_TIME, DELETE_HORIZON = 1, 0x08, 0x40
 MAX_TIMESTAMP, EARLIEST, EARLIEST_LOCAL = -3, -2, -4
+CORRUPT_MESSAGE = 2
 NOW = int(time.time() * 1000)
 SETTINGS = {**SMALL, "offsets.topic.replication.factor": 1, "log.cleaner.backoff.ms": 50, "log.initial.task.delay.ms": 0,
             "log.retention.check.interval.ms": 50, "producer.id.expiration.check.interval.ms": 50,
@@ -235,6 +236,18 @@ def test_old_consumers_get_batches_with_odd_fields():
             for each in log(node, "t"):
                 result = fetch(node, "t", offset=each.first, version=version)
                 assert result["ErrorCode"] == 0 and result["Records"], (version, each.first)
+
+
+def test_old_consumers_get_the_records_before_an_unreadable_batch():
+    with Node(HEADER_ONLY) as node:
+        create(node, "t")
+        for name, data in UNREADABLE.items():
+            first = write(node, "t", b"before")
+            produce(node, "t", {name: data})
+            for version in (0, 2):
+                result = fetch(node, "t", offset=first, version=version)
+                assert result["ErrorCode"] == 0 and result["Records"].endswith(b"before"), (name, result)
+                assert fetch(node, "t", offset=first + 1, version=version)["ErrorCode"] == CORRUPT_MESSAGE, name
 
 
 @pytest.mark.parametrize("name", WRONG_OFFSETS)
