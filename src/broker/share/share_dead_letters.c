@@ -157,7 +157,7 @@ static bool copy_batch(struct builder *b, const struct batch_header *header, str
     if (header->magic < 2 || !batch_crc_valid(header, bytes)) return true;
     record_iter_begin(&iter, &b->work, header, bytes);
     while (wants(b, batch_last_offset(header)) && record_next(&iter, &record))
-        while (wants(b, record.offset))
+        while (record.offset_delta <= header->last_offset_delta && wants(b, record.offset))
             add_letter(b, b->job->letters[b->count].offset == record.offset ? &record : NULL);
     return record_iter_end(&iter) != RECORD_MEMORY && !b->work.over_budget;
 }
