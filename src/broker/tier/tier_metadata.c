@@ -194,12 +194,14 @@ static bool apply_record(struct tier_metadata *metadata, const struct record *ra
     return tier_partition_apply(p, &record);
 }
 
+/* A malformed batch (record/README.md) counts as far as it can be read. */
 static int16_t apply_batch(struct tier_metadata *metadata,
                            struct compress_work *work,
                            const struct batch_header *header,
                            struct view bytes)
 {
-    if (!batch_crc_valid(header, bytes)) return KAFKA_CORRUPT_MESSAGE;
+    int64_t last = batch_last_offset(header);
+    if (header->magic != 2 || !batch_crc_valid(header, bytes)) return KAFKA_CORRUPT_MESSAGE;
     if ((header->attributes & BATCH_CONTROL) == 0) {
         struct record_iter iter;
         struct record record;
@@ -209,13 +211,14 @@ static int16_t apply_batch(struct tier_metadata *metadata,
             if (record.offset < metadata->next_offset) continue;
             applied = apply_record(metadata, &record);
             arena_reset(&metadata->tier->scratch);
-            if (applied) metadata->next_offset = record.offset + 1;
+            if (applied) metadata->next_offset = MIN(record.offset, last) + 1;
         }
         enum record_fault fault = record_iter_end(&iter);
         if (!applied || fault == RECORD_MEMORY) return KAFKA_UNKNOWN_SERVER_ERROR;
-        if (fault != RECORD_OK) return KAFKA_CORRUPT_MESSAGE;
+        if (fault != RECORD_OK && metadata->survey == NULL)
+            skip_invalid(metadata, MIN(metadata->next_offset, last));
     }
-    metadata->next_offset = MAX(metadata->next_offset, batch_last_offset(header) + 1);
+    metadata->next_offset = MAX(metadata->next_offset, last + 1);
     return KAFKA_NONE;
 }
 

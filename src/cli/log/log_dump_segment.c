@@ -120,12 +120,11 @@ static void print_record(struct segment_walk *walk, const struct record *record)
     walk->stopped |= !dump_flush(dump);
 }
 
-/* Whether the batch's records are a producer's, which the server stores without needing them. */
+/* Whether Produce stores the batch's records without checking that the server can load them. */
 static bool is_from_producer(const struct segment_walk *walk)
 {
     static const char *const own[] = {"__cluster_metadata", "__consumer_offsets",
-                                      "__transaction_state", "__share_group_state",
-                                      "__remote_log_metadata"};
+                                      "__transaction_state", "__share_group_state"};
     for (size_t i = 0; i < ARRAY_SIZE(own); i++)
         if (strcmp(walk->file->topic, own[i]) == 0) return false;
     return walk->header.magic == 2 && (walk->header.attributes & BATCH_CONTROL) == 0 &&

@@ -99,6 +99,7 @@ static void report_corrupt(struct cli *cli, int32_t partition, int64_t offset)
     cli_hint(cli, "`dohle repair` lists damaged partitions");
 }
 
+/* Of a malformed batch, this applies the same records as a broker does. */
 static bool apply_batches(struct catalog *catalog,
                           struct cli *cli,
                           int32_t partition,
@@ -117,9 +118,14 @@ static bool apply_batches(struct catalog *catalog,
         intact = header.magic == 2 && batch_crc_valid(&header, batch);
         if (intact && (header.attributes & BATCH_CONTROL) == 0) {
             record_iter_begin(&iter, &work, &header, batch);
-            while (memory && record_next(&iter, &record))
-                memory = record.offset < *position || apply(catalog, record.value);
-            intact = record_iter_end(&iter) == RECORD_OK;
+            while (memory && record_next(&iter, &record)) {
+                if (record.offset < *position) continue;
+                memory = apply(catalog, record.value);
+                *position = MIN(record.offset, batch_last_offset(&header)) + 1;
+            }
+            enum record_fault fault = record_iter_end(&iter);
+            memory = memory && fault != RECORD_MEMORY;
+            catalog->invalid_records += fault != RECORD_OK;
         }
         if (intact) *position = MAX(*position, batch_last_offset(&header) + 1);
     }
