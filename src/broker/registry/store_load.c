@@ -3,6 +3,7 @@
 #include "broker/registry/store_inside.h"
 #include "log/log_heal.h"
 #include "record/batch.h"
+#include "record/legacy.h"
 
 #define LOGGED_SUBJECTS_MAX 1000U
 
@@ -57,10 +58,15 @@ static void watch_attempt(struct store_attempt *attempt, const struct record *re
     attempt->seen_hash = store_hash(attempt->seen_hash, record->key, record->value);
 }
 
+static void count_skipped(struct registry_store *store, int64_t offset)
+{
+    struct store_load *load = &store->reader.load;
+    if (load->skipped_count++ == 0) load->skipped_offset = offset;
+}
+
 static enum store_load_result apply_record(struct loading *loading, const struct record *raw)
 {
     struct registry_store *store = loading->store;
-    struct store_load *load = &store->reader.load;
     struct registry_record record;
     if (mem_used(store->image.mem) > store->image_max_bytes && !raw->value.null) return LOAD_FULL;
     arena_reset(&loading->scratch);
@@ -75,13 +81,37 @@ static enum store_load_result apply_record(struct loading *loading, const struct
                                         ? registry_image_apply(&store->image, &record)
                                         : REGISTRY_ID_TAKEN;
     if (applied == REGISTRY_NO_MEMORY) return LOAD_NO_MEMORY;
-    if (applied != REGISTRY_APPLIED && load->skipped_count++ == 0)
-        load->skipped_offset = raw->offset;
+    if (applied != REGISTRY_APPLIED) count_skipped(store, raw->offset);
     if (applied == REGISTRY_APPLIED && record.kind == REGISTRY_MODE && is_read_only(record.mode) &&
         registry_name_split(record.subject).local.size == 0)
         loading->froze_context = true;
     watch_attempt(&store->attempt, raw);
     store->position.next_offset = raw->offset + 1;
+    return LOAD_OK;
+}
+
+/* A malformed batch (record/README.md) counts as far as it can be read. */
+static enum store_load_result apply_records(struct loading *loading,
+                                            const struct batch_header *header,
+                                            struct view bytes)
+{
+    struct record_iter records;
+    struct legacy_iter messages; /* The topic of an old cluster can have formats 0 and 1. */
+    struct record record;
+    enum store_load_result result = LOAD_OK;
+    bool old = header->magic < 2;
+    if (old)
+        legacy_iter_begin(&messages, &loading->work, bytes);
+    else
+        record_iter_begin(&records, &loading->work, header, bytes);
+    while (result == LOAD_OK &&
+           (old ? legacy_next(&messages, &record) : record_next(&records, &record)))
+        if (record.offset >= loading->store->position.next_offset)
+            result = apply_record(loading, &record);
+    enum record_fault fault = old ? legacy_iter_end(&messages) : record_iter_end(&records);
+    if (result != LOAD_OK || fault == RECORD_OK) return result;
+    if (fault == RECORD_MEMORY) return LOAD_NO_MEMORY;
+    count_skipped(loading->store, header->base_offset);
     return LOAD_OK;
 }
 
@@ -101,16 +131,8 @@ static enum store_load_result apply_batch(struct loading *loading,
         !registry_skip_ids(&loading->store->image, (int64_t)header->last_offset_delta + 1))
         return LOAD_NO_MEMORY;
     if ((header->attributes & BATCH_CONTROL) == 0) {
-        struct record_iter iter;
-        struct record record;
-        enum store_load_result result = LOAD_OK;
-        record_iter_begin(&iter, &loading->work, header, bytes);
-        while (result == LOAD_OK && record_next(&iter, &record))
-            if (record.offset >= position->next_offset) result = apply_record(loading, &record);
-        enum record_fault fault = record_iter_end(&iter);
+        enum store_load_result result = apply_records(loading, header, bytes);
         if (result != LOAD_OK) return result;
-        if (fault == RECORD_MEMORY) return LOAD_NO_MEMORY;
-        if (fault != RECORD_OK) return LOAD_CORRUPT;
     }
     position->next_offset = batch_last_offset(header) + 1;
     position->batch_epoch = header->leader_epoch;
