@@ -116,7 +116,7 @@ void coordinator_turn(struct node *node)
 
 /* ---- lookup ---------------------------------------------------------------------------------- */
 
-static struct coordinator *coordinator_of_topic(const struct node *node, struct view name)
+struct coordinator *coordinator_of_topic(const struct node *node, struct view name)
 {
     struct coordinator *c = node->coordinator;
     while (c != NULL && !view_is(name, c->type->topic.name))

@@ -47,7 +47,8 @@ struct coordinator_type {
     enum say_area logger;
     size_t shared_bytes; /* Of coordinator_shared(). */
 
-    /* An empty machine; NULL: out of memory. */
+    /* An empty machine; NULL: out of memory. If `part` is NULL, the machine only checks a client's
+     * records, and gets no calls but `load` and `unload`. */
     void *(*create)(struct node *node, struct coordinator_part *part);
     /* Replay a record or a transaction marker, in log order. `scratch` lasts for the call. An
      * active machine gets its transactional records and their markers this way too. `marker` may be
@@ -144,6 +145,15 @@ struct replica *coordinator_replica(const struct coordinator_part *part);
 
 /* The coordinator epoch of an active partition: its leader epoch. */
 int32_t coordinator_epoch(const struct coordinator_part *part);
+
+/* ---- records from clients -------------------------------------------------------------------- */
+
+/* Whether a coordinator could load a batch that a client wants to append to its topic. The batch
+ * has magic 2 and a valid header. The work is bounded by the topic's max.message.bytes. Returns 0,
+ * -ENOMEM, or -EBADMSG with a static text in `*problem`. */
+MUST_USE int coordinator_check_batch(struct replica *replica,
+                                     struct view batch,
+                                     const char **problem);
 
 /* ---- transaction markers --------------------------------------------------------------------- */
 

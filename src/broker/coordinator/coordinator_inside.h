@@ -58,6 +58,10 @@ struct coordinator {
     max_align_t shared[];
 };
 
+/* ---- coordinator.c */
+/* NULL: no coordinator stores its state in the topic. */
+struct coordinator *coordinator_of_topic(const struct node *node, struct view name);
+
 /* ---- coordinator_part.c */
 MUST_USE struct coordinator_part *coordinator_part_new(struct coordinator *c, uint32_t index);
 /* Start loading if the partition is unloaded and this shard leads it. */

@@ -351,6 +351,7 @@ int node_open_shard(struct node *node)
     if (result == 0) result = tier_open(node);
     if (result == 0 && node->index == 0) result = registry_store_open(node);
     if (result == 0) result = validation_open(node);
+    node->produces->check_internal = coordinator_check_batch;
     if (result == 0) result = share_open(node);
     if (result == 0) result = transaction_coordinator_open(node);
     return result == 0 ? group_coordinator_open(node) : result;

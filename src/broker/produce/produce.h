@@ -9,6 +9,7 @@
 #include "record/compress.h"
 
 struct node;
+struct replica;
 struct request;
 struct shard;
 
@@ -43,6 +44,8 @@ struct produces {
     struct producer_ids ids;
     struct verifications *verifications; /* NULL until a transaction needs it. */
     struct produce_validator *validator; /* May be NULL. Owned by validation/. */
+    /* For batches of internal topics: coordinator_check_batch(), which is in a higher layer. */
+    int (*check_internal)(struct replica *replica, struct view batch, const char **problem);
     bool stopped;
 };
 

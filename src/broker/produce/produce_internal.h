@@ -48,6 +48,7 @@ struct produce_part {
     bool has_sequence;    /* While WAITING: the log would recognize a retry. */
     bool needs_frame;     /* Its records are neither written nor refused yet. */
     bool keeps_offsets;   /* It writes at given offsets. */
+    bool internal;        /* Its topic belongs to a coordinator. */
     bool stored;          /* It waits only for followers. */
     struct produce_response_partition_produce_response *out;
 };
@@ -97,6 +98,15 @@ void produce_part_changed(struct produce_part *part);
 /* Check a NEW part. It becomes DONE (an error), VALIDATING (produce_validated() follows later), or
  * stays NEW and is ready for produce_append(). `topic` is NULL if it does not exist. */
 void produce_validate(struct produce_part *part, const struct image_topic *topic, struct view name);
+
+/* The batch of a part that was prepared without a fault, and is not empty. An old message set has
+ * been converted. Otherwise the original is cheaper to read, or as cheap. */
+static inline struct view produce_batch_of(const struct produce_part *part)
+{
+    const struct buf *rebuilt = part->prepared.rebuilt;
+    if (part->records.data[BATCH_AT_MAGIC] < 2) return view_of(rebuilt->data, rebuilt->size_bytes);
+    return view_of(part->records.data, part->prepared.verdict.size_bytes);
+}
 
 /* Make the part VALIDATING. Later batches of its connection wait until produce_validated(). */
 void produce_job_begin(struct produce_job *job, struct produce_part *part);

@@ -3,6 +3,8 @@
  * A batch is tried on the event loop with a small work budget, then on the short compute lane with
  * a larger one, then on the long lane without a limit. A connection has one job at a time, so each
  * lane serves connections in turn, and only a running job holds decompression buffers. */
+#include <errno.h>
+
 #include "broker/produce/produce_internal.h"
 #include "broker/replica/replica.h"
 #include "broker/security/auth.h"
@@ -51,7 +53,8 @@ static int16_t produce_check(struct node *node,
     if (error != KAFKA_NONE) return error;
     if (produce_is_transactional(part->records)) error = produce_transaction_check(part);
     if (error != KAFKA_NONE) return error;
-    if (topic_is_internal(name) && !view_is(request->client_id, "__admin_client"))
+    part->internal = topic_is_internal(name);
+    if (part->internal && !view_is(request->client_id, "__admin_client"))
         return KAFKA_INVALID_TOPIC_EXCEPTION;
     struct replica *replica;
     error = replica_leader(node, topic, partition, -1, &replica);
@@ -62,6 +65,30 @@ static int16_t produce_check(struct node *node,
                                   replica_min_insync(part->wait.replica)))
         return KAFKA_NOT_ENOUGH_REPLICAS;
     return KAFKA_NONE;
+}
+
+/* One record that its coordinator cannot load would make the whole partition unavailable. */
+static void check_internal(struct produce_part *part)
+{
+    struct node *node = part->produce->node;
+    const char *problem;
+    if (part->prepared.verdict.fault != RECORD_OK || part->prepared.empty) return;
+    int result =
+        node->produces->check_internal(part->wait.replica, produce_batch_of(part), &problem);
+    if (result == 0) return;
+    if (result == -EBADMSG)
+        part->out->error_message = broker_text(
+            part->produce->request, "the topic's coordinator cannot load the batch: %s", problem);
+    produce_fail(part, result == -EBADMSG ? KAFKA_INVALID_RECORD : replica_error(LOG_E_MEMORY));
+}
+
+/* The checks that follow Kafka's. `work` is as for struct produce_validator. */
+static void check_prepared(struct produce_part *part, struct compress_work *work)
+{
+    struct produce_validator *validator = part->produce->node->produces->validator;
+    if (UNLIKELY(part->internal)) check_internal(part);
+    if (UNLIKELY(validator != NULL) && part->state != PRODUCE_DONE)
+        validator->check(validator, part, work);
 }
 
 void produce_job_begin(struct produce_job *job, struct produce_part *part)
@@ -106,7 +133,6 @@ static void job_done(struct io_op *op)
     struct prepare_job *job = container_of(op, struct prepare_job, base.op);
     struct produce_part *part = job->base.part;
     struct produce *produce = part->produce;
-    struct produce_validator *validator = produce->node->produces->validator;
     bool wanted = produce_job_wanted(&job->base);
     if (job->over_budget && wanted) {
         assert(job->lane == IO_COMPUTE_SHORT);
@@ -116,7 +142,7 @@ static void job_done(struct io_op *op)
     }
     produce_job_end(&job->base);
     mem_put(job->mem, job, sizeof(*job));
-    if (validator != NULL && wanted) validator->check(validator, part, NULL);
+    if (wanted) check_prepared(part, NULL);
     if (produce->job == NULL) produce_validated(part);
 }
 
@@ -169,11 +195,10 @@ void produce_validate(struct produce_part *part, const struct image_topic *topic
     uint64_t budget = inline_budget(node);
     compress_work_budget(work, budget);
     batch_prepare(work, &rules, part->records, &part->prepared);
-    struct produce_validator *validator = node->produces->validator;
     if (work->over_budget)
         job_start(part, &rules);
-    else if (UNLIKELY(validator != NULL))
-        validator->check(validator, part, work);
+    else
+        check_prepared(part, work);
     node->produces->inline_units += budget - work->budget;
     slice_spend(node->shard, (budget - work->budget) / BUDGET_PER_SLICE_UNIT);
 }

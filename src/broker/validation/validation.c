@@ -55,18 +55,10 @@ static struct validation *validation_of(const struct node *node)
     return container_of(node->produces->validator, struct validation, validator);
 }
 
-/* An old message set has been converted. Otherwise the original is cheaper to read, or as cheap. */
-static struct view batch_of(const struct produce_part *part)
-{
-    const struct buf *rebuilt = part->prepared.rebuilt;
-    if (part->records.data[BATCH_AT_MAGIC] < 2) return view_of(rebuilt->data, rebuilt->size_bytes);
-    return view_of(part->records.data, part->prepared.verdict.size_bytes);
-}
-
 static struct retries_batch identity_of(const struct produce_part *part)
 {
     const struct replica *replica = part->wait.replica;
-    const uint8_t *batch = batch_of(part).data;
+    const uint8_t *batch = produce_batch_of(part).data;
     return (struct retries_batch){.topic_id = replica->topic_id,
                                   .producer_id = (int64_t)load_be64(batch + BATCH_AT_PRODUCER_ID),
                                   .partition = replica->partition,
@@ -286,7 +278,7 @@ static bool job_start(struct validation *validation,
         .topic_id = part->wait.replica->topic_id,
         .topic = arena_copy(&job->arena, log_topic(log)),
         .context = rules_context(node, log_topic(log), &job->arena),
-        .batch = batch_of(part),
+        .batch = produce_batch_of(part),
         .received_bytes = part->records.size,
         .message_bytes_max = limits.message_bytes_max,
         .hash_seed = validation->accepted.seed,
@@ -329,7 +321,7 @@ static void check_part(struct produce_validator *validator,
                                          registry_store_sequence(node->process->registry),
                                          node->config_changes};
     if (work != NULL && !rules.payload &&
-        accepted_covers(&validation->accepted, &scope, &rules, work, batch_of(part)))
+        accepted_covers(&validation->accepted, &scope, &rules, work, produce_batch_of(part)))
         return;
     if (!job_start(validation, part, &rules)) fail_for_now(validation, part, VIEW(NO_MEMORY_TEXT));
 }
