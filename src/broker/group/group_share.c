@@ -214,5 +214,9 @@ struct group_share_change *group_share_deletion(struct coordinator_part *part,
     if (change == NULL) *error = KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
     for (uint32_t t = 0; change != NULL && t < change->draft.count; t++)
         (void)group_share_add_topic(change, change->draft.topics[t].topic->id, NULL);
-    return change;
+    if (change == NULL || change->bulk.count > 0 || change->arena.failed) return change;
+    /* Only partitions that the image lacks are listed, and a change would leave them listed. */
+    share_bulk_unlock(&change->bulk);
+    destroy(change);
+    return NULL;
 }

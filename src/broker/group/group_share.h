@@ -1,8 +1,8 @@
 /* group_share.h - the group coordinator creates and deletes the share state of its share groups.
  *
  * A change is committed to ShareGroupStatePartitionMetadata as initializing or deleting, then made
- * at the share coordinators, then committed as done. So state is never left that no group lists. A
- * group has one change at a time. Thread: the shard's; `part` is active. */
+ * at the share coordinators, then committed as done. So an existing partition never has state that
+ * no group lists. A group has one change at a time. Thread: the shard's; `part` is active. */
 #pragma once
 
 #include "broker/coordinator/coordinator.h"
@@ -52,8 +52,8 @@ void group_share_initialize(struct coordinator_part *part,
                             struct view group,
                             struct arena *scratch);
 
-/* Before a group is deleted. NULL and NONE: it has no share state, or it has members. Otherwise
- * the deletion of its state, to be started, or NULL and a retriable error. */
+/* Before a group is deleted. NULL and NONE: it has no share state of existing partitions, or it has
+ * members. Otherwise the deletion of its state, to be started, or NULL and a retriable error. */
 struct group_share_change *group_share_deletion(struct coordinator_part *part,
                                                 struct view group,
                                                 enum kafka_error *error);

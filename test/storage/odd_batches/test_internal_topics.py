@@ -138,6 +138,22 @@ def test_tombstones_and_valid_records_take_effect_at_the_next_load():
         restart_and_check(node)
 
 
+def test_a_share_group_that_lists_missing_partitions_can_be_deleted():
+    with Node(SETTINGS) as node:
+        topic_id = create(node, "t")["TopicId"]
+        load_coordinators(node)
+        groups = {"missing topic": (TOPIC_ID, 0), "missing partition": (topic_id, 5)}
+        for group, (listed, partition) in groups.items():
+            topics = [{"TopicId": listed, "TopicName": "t", "Partitions": [partition]}]
+            data = record(value("ShareGroupStatePartitionMetadata", InitializedTopics=topics), key("ShareGroupStatePartitionMetadata", GroupId=group))
+            assert produce_as_admin(node, OFFSETS, odd(data))["ErrorCode"] == 0
+        node.kill()
+        node.start()
+        load_coordinators(node)
+        assert [each["ErrorCode"] for each in ask(node, "DeleteGroups", 2, {"GroupsNames": list(groups)})["Results"]] == [0, 0]
+        assert ask(node, "ListGroups", 4, {})["Groups"] == []
+
+
 def test_transactions_markers_and_deletions():
     with Node(SETTINGS) as node:
         create(node, "t")
