@@ -5,10 +5,13 @@
 #include "broker/replica/replica.h"
 #include "record/batch.h"
 
+/* A record can cost as much as the state that earlier ones have built. */
+#define RECORDS_PER_MACHINE 32
+
 struct check {
     const struct coordinator_type *type;
     struct node *node;
-    void *machine;
+    void *machine; /* May be NULL. */
     struct arena scratch;
     const char *problem; /* Set with -EBADMSG. */
 };
@@ -17,6 +20,12 @@ static int refuse(struct check *check, const char *problem)
 {
     check->problem = problem;
     return -EBADMSG;
+}
+
+static void drop_machine(struct check *check)
+{
+    while (check->machine != NULL)
+        if (check->type->unload(check->machine)) check->machine = NULL;
 }
 
 static int load_records(struct check *check, struct record_iter *iter)
@@ -28,6 +37,9 @@ static int load_records(struct check *check, struct record_iter *iter)
             return refuse(check, "its decompressed records exceed max.message.bytes");
         if (!batch_delta_follows(iter->header, previous, record.offset_delta))
             return refuse(check, "its records have wrong offset deltas");
+        if (record.offset_delta % RECORDS_PER_MACHINE == 0) drop_machine(check);
+        if (check->machine == NULL) check->machine = check->type->create(check->node, NULL);
+        if (check->machine == NULL) return -ENOMEM;
         struct coordinator_record loaded = {
             .offset = record.offset, .producer_id = -1, .key = record.key, .value = record.value};
         arena_reset(&check->scratch);
@@ -53,8 +65,7 @@ int coordinator_check_batch(struct replica *replica, struct view batch, const ch
         *problem = "it is transactional"; /* No marker would follow. */
         return -EBADMSG;
     }
-    struct check check = {.type = c->type, .node = node, .machine = c->type->create(node, NULL)};
-    if (check.machine == NULL) return -ENOMEM;
+    struct check check = {.type = c->type, .node = node};
     struct batch_rules rules;
     struct compress_work work;
     struct record_iter iter;
@@ -67,8 +78,7 @@ int coordinator_check_batch(struct replica *replica, struct view batch, const ch
     (void)record_iter_end(&iter);
     compress_work_free(&work);
     arena_free(&check.scratch);
-    while (!c->type->unload(check.machine)) {
-    }
+    drop_machine(&check);
     *problem = check.problem;
     return result;
 }
