@@ -48,7 +48,7 @@ struct consumer_table {
 struct consumer_group {
     struct engine_group engine;
     struct consumer_table targets, regexes;
-    struct map owners; /* By topic id; see consumer_owners_count(). */
+    struct map owners; /* See consumer_owners_count(). */
     /* Not logged. */
     int64_t regex_ms;     /* When the expressions were last matched; INT64_MIN: never. */
     uint32_t regex_users; /* Members that have an expression. */

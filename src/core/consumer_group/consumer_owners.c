@@ -4,69 +4,65 @@
  * epochs. So owners are counted, and the result does not depend on which records were skipped. */
 #include "core/consumer_group/consumer_internal.h"
 
-struct topic_owners {
-    struct map_node node;
+/* Counts are kept in blocks, so that their memory does not depend on the partition numbers. */
+#define BLOCK_PARTITIONS 16u
+
+struct block_key {
     struct uuid topic;
-    uint32_t *members; /* How many own each partition. */
-    uint32_t room;
-    uint32_t count; /* Their sum. It is freed when that is 0. */
+    uint32_t index;
+};
+_Static_assert(sizeof(struct block_key) == sizeof(struct uuid) + sizeof(uint32_t), "no padding");
+
+struct block {
+    struct map_node node;
+    struct block_key key;
+    uint32_t members[BLOCK_PARTITIONS]; /* How many own each partition. */
+    uint32_t count;                     /* Their sum. It is freed when that is 0. */
 };
 
-static struct topic_owners *topic_find(const struct consumer_group *group, struct uuid topic)
+static struct block *block_find(const struct consumer_group *group,
+                                struct uuid topic,
+                                uint32_t partition)
 {
-    struct map_node *node = map_find(&group->owners, view_of(topic.bytes, sizeof(topic.bytes)));
-    return node == NULL ? NULL : container_of(node, struct topic_owners, node);
+    struct block_key key = {topic, partition / BLOCK_PARTITIONS};
+    struct map_node *node = map_find(&group->owners, view_of(&key, sizeof(key)));
+    return node == NULL ? NULL : container_of(node, struct block, node);
 }
 
-static struct topic_owners *topic_make(struct consumer_group *group, struct uuid topic)
+static struct block *block_make(struct consumer_group *group, struct uuid topic, uint32_t partition)
 {
-    struct topic_owners *owners = topic_find(group, topic);
-    if (owners != NULL) return owners;
-    owners = mem_get(group->owners.mem, sizeof(*owners));
-    if (owners == NULL) return NULL;
-    owners->topic = topic;
-    owners->node.key = view_of(owners->topic.bytes, sizeof(owners->topic.bytes));
-    if (map_insert(&group->owners, &owners->node)) return owners;
-    return mem_put(group->owners.mem, owners, sizeof(*owners));
+    struct block *block = block_find(group, topic, partition);
+    if (block != NULL) return block;
+    block = mem_get(group->owners.mem, sizeof(*block));
+    if (block == NULL) return NULL;
+    block->key = (struct block_key){topic, partition / BLOCK_PARTITIONS};
+    block->node.key = view_of(&block->key, sizeof(block->key));
+    if (map_insert(&group->owners, &block->node)) return block;
+    return mem_put(group->owners.mem, block, sizeof(*block));
 }
 
-static void topic_free(struct consumer_group *group, struct topic_owners *owners)
+static void block_free(struct consumer_group *group, struct block *block)
 {
-    map_remove(&group->owners, &owners->node);
-    mem_put(group->owners.mem, owners->members, owners->room * sizeof(*owners->members));
-    mem_put(group->owners.mem, owners, sizeof(*owners));
-}
-
-static bool topic_grow(struct mem *mem, struct topic_owners *owners, uint32_t least)
-{
-    uint32_t room = MAX(owners->room * 2, (least + 7) & ~7u);
-    uint32_t *members = mem_get(mem, room * sizeof(*members));
-    if (members == NULL) return false;
-    if (owners->room > 0) memcpy(members, owners->members, owners->room * sizeof(*members));
-    mem_put(mem, owners->members, owners->room * sizeof(*members));
-    owners->members = members;
-    owners->room = room;
-    return true;
+    map_remove(&group->owners, &block->node);
+    mem_put(group->owners.mem, block, sizeof(*block));
 }
 
 uint32_t consumer_owners_count(const struct consumer_group *group,
                                struct uuid topic,
                                int32_t partition)
 {
-    const struct topic_owners *owners = topic_find(group, topic);
-    return owners != NULL && (uint32_t)partition < owners->room ? owners->members[partition] : 0;
+    const struct block *block = block_find(group, topic, (uint32_t)partition);
+    return block == NULL ? 0 : block->members[(uint32_t)partition % BLOCK_PARTITIONS];
 }
 
 static bool add_set(struct consumer_group *group, const struct partition_set *set)
 {
     for (uint32_t i = 0; i < set->count; i++) {
-        struct topic_owners *owners = topic_make(group, set->items[i].topic);
-        uint32_t index = (uint32_t)set->items[i].partition;
-        if (owners == NULL) return false;
-        if (index >= owners->room && !topic_grow(group->owners.mem, owners, index + 1))
-            return false;
-        owners->members[index]++;
-        owners->count++;
+        uint32_t partition = (uint32_t)set->items[i].partition;
+        struct block *block = block_make(group, set->items[i].topic, partition);
+        if (block == NULL) return false;
+        block->members[partition % BLOCK_PARTITIONS]++;
+        block->count++;
     }
     return true;
 }
@@ -75,11 +71,11 @@ static bool add_set(struct consumer_group *group, const struct partition_set *se
 static void remove_set(struct consumer_group *group, const struct partition_set *set)
 {
     for (uint32_t i = 0; i < set->count; i++) {
-        const struct partition_item *item = &set->items[i];
-        if (consumer_owners_count(group, item->topic, item->partition) == 0) continue;
-        struct topic_owners *owners = topic_find(group, item->topic);
-        owners->members[item->partition]--;
-        if (--owners->count == 0) topic_free(group, owners);
+        uint32_t partition = (uint32_t)set->items[i].partition;
+        struct block *block = block_find(group, set->items[i].topic, partition);
+        if (block == NULL || block->members[partition % BLOCK_PARTITIONS] == 0) continue;
+        block->members[partition % BLOCK_PARTITIONS]--;
+        if (--block->count == 0) block_free(group, block);
     }
 }
 
@@ -98,7 +94,7 @@ void consumer_owners_free(struct consumer_group *group)
 {
     for (struct map_node *node = map_next(&group->owners, NULL), *next; node != NULL; node = next) {
         next = map_next(&group->owners, node);
-        topic_free(group, container_of(node, struct topic_owners, node));
+        block_free(group, container_of(node, struct block, node));
     }
     map_free(&group->owners);
 }

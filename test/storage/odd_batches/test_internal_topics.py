@@ -154,6 +154,16 @@ def test_a_share_group_that_lists_missing_partitions_can_be_deleted():
         assert ask(node, "ListGroups", 4, {})["Groups"] == []
 
 
+def test_high_partition_numbers_take_no_memory():
+    with Node({**SETTINGS, "dohle.memory.max": 256 << 20}) as node:
+        create(node, "t")
+        load_coordinators(node)
+        assigned = [{"TopicId": i.to_bytes(16, "big"), "Partitions": [10**6]} for i in range(100)]
+        data = record(value("ConsumerGroupCurrentMemberAssignment", AssignedPartitions=assigned), key("ConsumerGroupCurrentMemberAssignment", GroupId="g"))
+        assert produce_as_admin(node, OFFSETS, odd(data))["ErrorCode"] == 0
+        restart_and_check(node)
+
+
 def test_transactions_markers_and_deletions():
     with Node(SETTINGS) as node:
         create(node, "t")
