@@ -557,8 +557,8 @@ void logs_clean_every(struct logs *logs, int64_t backoff_ms)
 {
     backoff_ms = MAX(backoff_ms, 1);
     if (logs->options.cleaner_backoff_ms == backoff_ms) return;
-    int64_t soon_ms =
-        log_after_ms(logs->cleaner->next_ms - logs->options.cleaner_backoff_ms, backoff_ms);
+    int64_t last_ms = MAX(logs->cleaner->next_ms - logs->options.cleaner_backoff_ms, 0);
+    int64_t soon_ms = log_after_ms(last_ms, backoff_ms);
     logs->cleaner->next_ms = MIN(logs->cleaner->next_ms, soon_ms);
     logs->options.cleaner_backoff_ms = backoff_ms;
 }
