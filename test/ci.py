@@ -7,7 +7,7 @@ from scheduler import Job
 from selection import INPUTS, ROOT, find_suites, with_builds
 
 PARTS = ("test", "one-shard", "posix", "interop", "release")
-NEWEST_RELEASE = "d71595a5"
+NEWEST_RELEASE = "486e2d25"
 # Machines with fewer than four CPUs run one shard, which takes other paths.
 ONE_SHARD = ["cli/commands", "cluster/replication", "cluster/tiering", "node/configs", "node/lifecycle", "node/produce", "node/quotas",
              "node/registry", "node/system", "node/telemetry", "protocol/legacy", "protocol/responses", "security/acls", "storage/cleanup",
