@@ -27,7 +27,10 @@
 #define SHARD_COPIES      2u
 #define CONTROLLER_COPIES 4u
 
-#define RESERVE_RECORD_BYTES 4096u /* A larger record never uses the last eighth of the memory. */
+/* A larger record does not use the last eighth of the memory. A topic's config may have more, in
+ * proportion to its partitions, because a throttled reassignment lists their replicas in one. */
+#define RESERVE_RECORD_BYTES    4096u
+#define RESERVE_PARTITION_BYTES 64u
 
 #define RESTART_BYTES 1024u /* Per partition, for the leader elections of a restart. */
 
@@ -146,13 +149,18 @@ static uint64_t restart_bytes(const struct controller *c, const struct step *ste
 }
 
 /* Whether a record may be needed to keep the cluster running, or to give room back. */
-static bool may_use_reserve(const struct step_part *record, size_t size_bytes)
+static bool may_use_reserve(const struct image *image,
+                            const struct step_part *record,
+                            size_t size_bytes)
 {
     if (record->message != &wire_config_record) return size_bytes <= RESERVE_RECORD_BYTES;
     const struct config_record *config = record->value;
-    bool of_logs = config->resource_type == IMAGE_RESOURCE_TOPIC ||
-                   config->resource_type == IMAGE_RESOURCE_BROKER;
-    return config->value.null || (of_logs && size_bytes <= RESERVE_RECORD_BYTES);
+    if (config->value.null) return true;
+    if (config->resource_type != IMAGE_RESOURCE_TOPIC)
+        return config->resource_type == IMAGE_RESOURCE_BROKER && size_bytes <= RESERVE_RECORD_BYTES;
+    const struct image_topic *topic = image_topic(image, config->resource_name);
+    size_t partitions = topic == NULL ? 0 : (size_t)topic->partition_count;
+    return size_bytes <= MAX(RESERVE_RECORD_BYTES, partitions * RESERVE_PARTITION_BYTES);
 }
 
 /* Does the metadata grow into the last eighth of a bounded memory? What is in the log must be
@@ -161,11 +169,12 @@ static bool grows_too_big(const struct controller *c, const struct step *step, i
 {
     const struct mem *mem = c->node->mem;
     if (mem->limit_bytes == 0) return false;
+    const struct image *image = cluster_image(c->cluster);
     bool has_reserve = (how & APPEND_LAST_ROOM) != 0;
     uint64_t shard_copies = (uint64_t)c->node->count * SHARD_COPIES, need = 0;
     for (uint32_t i = 0; i < step->record_count; i++) {
         size_t size_bytes = step_encoded_size(&step->records[i].value);
-        if (has_reserve && may_use_reserve(&step->records[i].value, size_bytes)) continue;
+        if (has_reserve && may_use_reserve(image, &step->records[i].value, size_bytes)) continue;
         need += MAX(RECORD_BYTES + (uint64_t)c->node->count * IMAGE_BYTES,
                     size_bytes * (CONTROLLER_COPIES + shard_copies));
     }

@@ -2,7 +2,7 @@
 import itertools
 
 import pytest
-from config_client import GROUP
+from config_client import GROUP, TOPIC, alter
 from nodes import Cluster, wait_for
 from topic_calls import errors_of
 
@@ -42,6 +42,19 @@ def test_the_controller_accepts_only_what_all_shards_can_apply(change):
         fill(node, change)
         restart(node)
         assert "to apply metadata" not in node.log.read_text()
+
+
+def test_a_large_topic_can_be_throttled_to_move_it_off_a_full_node():
+    with Cluster(combined=["dohle"], settings={"dohle.memory.max": 96 << 20, "dohle.shards": 2}) as cluster:
+        node = cluster.start()[1]
+        cluster.create_topic("t", partitions=1000, replicas=1)
+        fill(node, add_users(100, 2048))
+        with node.connect() as connection:  # These use up what the last refused request has left.
+            small = add_users(1, 500)
+            while not errors_of(connection.ask(*small(f"small-{connection.sent}"))):
+                pass
+        replicas = ",".join(f"{partition}:{broker}" for partition in range(1000) for broker in (1001, 1002, 1003))
+        alter(node, TOPIC, "t", {"leader.replication.throttled.replicas": replicas, "follower.replication.throttled.replicas": replicas})
 
 
 def test_a_snapshot_needs_no_room_beside_the_images():
