@@ -212,8 +212,9 @@ void cluster_refused(struct cluster *cluster, const struct step *step)
 {
     cluster->ending = NULL;
     cluster_undo(cluster, step->offset_next);
+    /* Each may take a pass over all topics, so the next tick does it once for many refusals. */
     cluster->elect_due = cluster->active;
-    cluster->copies_due = cluster_copy_exists(cluster);
+    cluster->copies_due = cluster->active;
     cluster->session_check_ms = MIN(cluster->session_check_ms, step->now_ms);
 }
 

@@ -1,5 +1,6 @@
 """A node with dohle.memory.max, whose metadata has large records."""
 import itertools
+from pathlib import Path
 
 import pytest
 from config_client import GROUP, TOPIC, alter
@@ -65,3 +66,35 @@ def test_a_snapshot_needs_no_room_beside_the_images():
         snapshots = node.directory / "__cluster_metadata-0"
         wait_for("a snapshot", lambda: any(path.stat().st_size > size_bytes * 3 // 4 for path in snapshots.glob("*.checkpoint")))
         restart(node)
+
+
+def create_topics(prefix, count):
+    return lambda n: ("CreateTopics", 4, {"timeoutMs": 60000, "Topics": [
+        {"Name": f"{prefix}-{n}-{i}", "NumPartitions": 1, "ReplicationFactor": 1} for i in range(count)]})
+
+
+def repeat(node, api, version, values):
+    """Sends a request 1,000 times. Returns the errors, and the CPU time that the first shard took."""
+    def cpu_ns():
+        return int(Path(f"/proc/{node.process.pid}/schedstat").read_text().split()[0])
+
+    with node.connect() as connection:
+        before = cpu_ns()
+        for _ in range(1000):
+            connection.send(api, version, values)
+        errors = {error for _ in range(1000) for error in errors_of(connection.receive())}
+        return errors, cpu_ns() - before
+
+
+def test_a_refusal_makes_no_pass_over_all_topics():
+    """A Metadata request asks the controller once for each missing topic, so such passes would stall the shard."""
+    with Cluster(combined=["dohle"], settings={"dohle.memory.max": 96 << 20, "dohle.shards": 1}) as cluster:
+        node = cluster.start()[1]
+        fill(node, create_topics("t", 500))
+        for n in itertools.count():  # Fewer than 500 topics still fit.
+            api, version, values = create_topics("last", 1)(n)
+            if errors_of(node.request(api, version, values)):
+                break
+        _, validated_ns = repeat(node, api, version, values | {"validateOnly": True})
+        errors, refused_ns = repeat(node, api, version, values)
+        assert errors == {REQUEST_TIMED_OUT} and refused_ns < 10 * validated_ns
