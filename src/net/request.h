@@ -118,7 +118,7 @@ struct request {
     struct slice_task slice;
     void (*resume)(struct request *request); /* Set while it has yielded. */
     struct request_attachment *attachments;
-    _Atomic size_t subrequest_bytes; /* See subrequest_total_bytes(). */
+    _Atomic size_t subrequest_bytes; /* See subrequest_limit_memory(). */
     /* If set, gets the result in place of a connection. Both arguments may be NULL. */
     void (*deliver)(struct request *request, void *response, const char *close_reason);
 };

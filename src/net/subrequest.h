@@ -72,9 +72,10 @@ void subrequest_send(struct subrequest *subrequest);
 /* Whether the shard has sent itself a subrequest that has not reached its handler yet. */
 bool subrequest_local_pending(const struct shard *shard);
 
-/* On the target, for a limit on a whole response: the arena bytes of this request and of its
- * parent's other subrequests, as of their last calls. `request` need not be a subrequest. */
-size_t subrequest_total_bytes(struct request *request);
+/* On the target, for an API in which a small request can name a large object many times. Fails the
+ * arena if this request and its parent's other subrequests, as of their last calls, have taken more
+ * than 1 GiB. False: the arena has failed. `request` need not be a subrequest. */
+bool subrequest_limit_memory(struct request *request);
 
 /* Ask it to respond with what it has: calls request.hurry on the target, if that is set. */
 void subrequest_hurry(struct subrequest *subrequest);

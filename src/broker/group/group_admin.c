@@ -52,9 +52,6 @@ struct gather_part {
     void *out;
 };
 
-/* A small request can name a large group many times. */
-#define DESCRIBE_MEMORY_MAX_BYTES (1024u * 1024u * 1024u)
-
 static void gather_less(struct gather *gather)
 {
     if (--gather->pending == 0) request_reply_owned(gather->request, gather->response);
@@ -66,10 +63,7 @@ static void gather_some(struct request *request)
     bool describes = gather->describer != NULL || request->api->key == API_DESCRIBE_GROUPS;
     while (gather->next < gather->count) {
         if (request_yield_if_due(request, gather_some)) return;
-        if (describes && subrequest_total_bytes(request) > DESCRIBE_MEMORY_MAX_BYTES) {
-            request->arena.failed = true; /* Closes the connection. */
-            break;
-        }
+        if (describes && !subrequest_limit_memory(request)) break; /* Closes the connection. */
         size_t bytes_before = request->arena.used_bytes;
         if (gather->fill(gather, gather->next)) gather->next++;
         slice_spend(request->shard, 1 + (request->arena.used_bytes - bytes_before) / 256);

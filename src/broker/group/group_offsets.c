@@ -515,9 +515,6 @@ static enum kafka_error fetched_begin(struct fetching *fetching, struct fetching
     return KAFKA_NONE;
 }
 
-/* A small request can ask for all offsets of a group many times. */
-#define FETCH_MEMORY_MAX_BYTES (1024u * 1024u * 1024u)
-
 static void fetching_some(struct request *request)
 {
     struct fetching *fetching = request->parked;
@@ -534,8 +531,7 @@ static void fetching_some(struct request *request)
             fetched_partitions(group);
         else
             fetched_next_topic(group);
-        request->arena.failed |= subrequest_total_bytes(request) > FETCH_MEMORY_MAX_BYTES;
-        if (request->arena.failed) {
+        if (!subrequest_limit_memory(request)) {
             fetched_done(&group->hold, KAFKA_COORDINATOR_NOT_AVAILABLE);
             fetching->pending -= (uint32_t)(fetching->count - fetching->next - 1);
             break; /* The connection is closed. */

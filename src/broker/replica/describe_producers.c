@@ -6,6 +6,7 @@
 #include "broker/security/auth.h"
 #include "gen/describe_producers_request.h"
 #include "gen/describe_producers_response.h"
+#include "net/subrequest.h"
 
 struct described {
     struct replica_item base;
@@ -91,6 +92,7 @@ static enum replica_step described_step(struct replica_item *base)
 {
     struct described *item = container_of(base, struct described, base);
     int result = log_producers_step(base->wait.replica->log, &item->cursor, producer_add, item);
+    if (!subrequest_limit_memory(base->request)) result = LOG_E_MEMORY;
     if (result != LOG_OK) return replica_item_fail(base, replica_error(result));
     return item->cursor == 0 ? REPLICA_STEP_DONE : REPLICA_STEP_MORE;
 }

@@ -99,14 +99,15 @@ static void run(struct operation *operation)
     if (!share_shard(node_of(request->shard))->stopped) error = locate(operation, &owner, &part);
     if (owner != request->shard->index && request->subrequest == NULL && forward(operation, owner))
         return;
+    if (!subrequest_limit_memory(request)) error = KAFKA_COORDINATOR_NOT_AVAILABLE;
     if (error == KAFKA_NONE) {
         struct share_batches *batches = &operation->result.state_batches;
         coordinator_step(part, &step, NULL);
         operation->result = share_states_decide(coordinator_machine(part), &step, &operation->in);
         *batches = share_batches_merge(&request->arena, *batches, (struct share_batches){0}, -1);
         slice_spend(request->shard, step.arena->used_bytes / 256);
-        error = request->arena.failed ? KAFKA_COORDINATOR_NOT_AVAILABLE
-                                      : coordinator_commit(part, &step);
+        error = subrequest_limit_memory(request) ? coordinator_commit(part, &step)
+                                                 : KAFKA_COORDINATOR_NOT_AVAILABLE;
         if (error == KAFKA_NONE && step.record_count > 0) note_change(operation, part, &step);
     }
     if (error != KAFKA_NONE)

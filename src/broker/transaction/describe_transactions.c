@@ -3,6 +3,7 @@
 #include "broker/transaction/transaction_inside.h"
 #include "gen/describe_transactions_request.h"
 #include "gen/describe_transactions_response.h"
+#include "net/subrequest.h"
 
 struct descriptions {
     struct describe_transactions_response response;
@@ -70,7 +71,7 @@ static void start_some(struct request *request)
     const struct describe_transactions_request *in = request->message;
     struct descriptions *all = request->parked;
     int32_t *next = &all->response.transaction_states.count;
-    for (; *next < in->transactional_ids.count && !request->arena.failed; (*next)++) {
+    for (; *next < in->transactional_ids.count && subrequest_limit_memory(request); (*next)++) {
         if (request_yield_if_due(request, start_some)) return;
         struct view id = in->transactional_ids.items[*next];
         struct description *one = broker_array(request, 1, sizeof(*one));

@@ -10,6 +10,8 @@
 #include "net/runtime/slice_queue.h"
 #include "net/subrequest/subrequests.h"
 
+#define RESPONSE_MEMORY_MAX_BYTES ((size_t)1 << 30)
+
 static void set_state(struct subrequest *subrequest, enum subrequest_state state)
 {
     static const uint8_t next[] = {
@@ -91,13 +93,19 @@ static void on_release(void *owner, struct letter *letter)
     destroy(owner, subrequest);
 }
 
-size_t subrequest_total_bytes(struct request *request)
+static size_t total_bytes(struct request *request)
 {
     struct subrequest *subrequest = request->subrequest;
     if (subrequest == NULL) return request->arena.used_bytes;
     size_t grown = request->arena.used_bytes - subrequest->counted_bytes;
     subrequest->counted_bytes = request->arena.used_bytes;
     return atomic_fetch_add(&subrequest->parent->subrequest_bytes, grown) + grown;
+}
+
+bool subrequest_limit_memory(struct request *request)
+{
+    if (total_bytes(request) > RESPONSE_MEMORY_MAX_BYTES) request->arena.failed = true;
+    return !request->arena.failed;
 }
 
 /* ---- sending --------------------------------------------------------------------------------- */
