@@ -165,9 +165,9 @@ class Operator:
         return self.ask(*topic_calls.list_offsets(topic, [partition], -2))["Topics"][0]["Partitions"][0]["Offset"]
 
     def is_compacted(self, topic, partition, offset):
-        """Whether the record at this offset is gone. The write lets the segment roll."""
+        """Whether the record at this offset is gone. The write rolls the segment by size, because its timestamps may lie ahead."""
         self.abort_transactions(topic, partition)
-        self.write(topic, partition, b"newer", b"operator")
+        self.write(topic, partition, bytes(600), b"operator")
         data = self.ask(*topic_calls.fetch(topic, [partition], offset, 11))["Responses"][0]["Partitions"][0]["Records"]
         first = next(map(batches.Batch, batches.split(data, 61)), None)
         return first is not None and (first.first > offset or first.count == 0)

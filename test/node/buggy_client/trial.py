@@ -227,7 +227,7 @@ class Trial:
     def check_compaction(self):
         """Whatever a topic has accepted, it can be compacted."""
         operator, topics = self.operator, self.operator.topics()
-        names = [name for name in TOPICS if name in topics and not operator.configure(name, COMPACTED)]
+        names = [name for name in TOPICS if name in topics and not operator.configure(name, COMPACTED | {"internal.segment.bytes": 1024})]
         offsets = {(name, p["PartitionIndex"]): operator.write(name, p["PartitionIndex"], b"older", b"operator") for name in names for p in topics[name][:2]}
         while offsets:
             operator.retry(f"the compaction of {sorted(offsets)}", lambda: [offsets.pop(key) for key in list(offsets) if operator.is_compacted(*key, offsets[key])])
