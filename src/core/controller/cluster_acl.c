@@ -285,6 +285,7 @@ enum step_result cluster_delete_acls(struct cluster *cluster,
     if (result == STEP_E_MEMORY) return result;
     if (result == STEP_MORE)
         deleting_refuse(out, KAFKA_INVALID_REQUEST,
-                        VIEW("one request can delete at most 10000 ACLs; use a narrower filter"));
+                        VIEW("one request can delete at most 10000 ACLs, and search only so many; "
+                             "use fewer or narrower filters"));
     return cluster_done(step);
 }

@@ -46,7 +46,7 @@ struct upgraded_member {
     struct consumer_current current;
 };
 
-/* The index of owners has a slot for each partition number up to the highest. */
+/* A classic leader may assign any number, but the assignors know only existing partitions. */
 static void drop_unknown_partitions(const struct image *image, struct partition_set *set)
 {
     uint32_t kept = 0;
