@@ -18,12 +18,16 @@ typedef struct describe_share_group_offsets_response_describe_share_group_offset
 typedef struct describe_share_group_offsets_response_describe_share_group_offsets_response_partition
     described_partition;
 
+/* Each group may wait for the share coordinator, so the request needs a limit of its own. */
+#define DESCRIBE_TIMEOUT_MS 20000
+
 struct description {
     struct request *request;
     struct describe_share_group_offsets_response response;
     struct share_bulk bulk; /* Of the last group in the response. */
     struct arena arena;     /* Of the bulk. */
     struct names listed;    /* Groups for which all topics were requested. */
+    int64_t until_ms;       /* Partitions that have no result by then get a retriable error. */
 };
 
 static void add_topic(struct description *d, const wanted_topic *in, described_topic *out)
@@ -98,6 +102,11 @@ static enum kafka_error add_group(struct description *d,
 
 static void describe_next(struct request *request);
 
+static bool has_time(struct share_bulk *bulk)
+{
+    return io_now_ms(bulk->node->io) < container_of(bulk, struct description, bulk)->until_ms;
+}
+
 static void summarized(struct share_bulk *bulk)
 {
     struct description *d = container_of(bulk, struct description, bulk);
@@ -130,6 +139,7 @@ static void describe_next(struct request *request)
                                   .operation = SHARE_SUMMARY,
                                   .group = in->groups.items[at].group_id,
                                   .with_lag = request->version >= 1,
+                                  .wanted = has_time,
                                   .done = summarized};
     out->error_code = (int16_t)add_group(d, &in->groups.items[at], out);
     if (out->error_code != KAFKA_NONE) request_error(request, out->error_code);
@@ -143,6 +153,7 @@ void handle_describe_share_group_offsets(struct shard *shard, struct request *re
     if (d == NULL) return;
     request->gone = NULL;
     d->request = request;
+    d->until_ms = io_now_ms(shard->io) + DESCRIBE_TIMEOUT_MS;
     if (!names_init(&d->listed, &request->arena, (uint32_t)in->groups.count,
                     io_random(shard->io, IO_RANDOM_HASH)))
         request->arena.failed = true;

@@ -1,4 +1,4 @@
-"""Groups whose records, taken together, exceed max.message.bytes of __consumer_offsets."""
+"""Groups whose records, taken together, exceed max.message.bytes of __consumer_offsets, and requests for many groups."""
 import struct
 
 import pytest
@@ -6,6 +6,7 @@ from nodes import Cluster, wait_for
 
 LONG_ID = "g" * 32767
 PARTITIONS = 64  # Their keys take 2 MiB with LONG_ID.
+COORDINATOR_NOT_AVAILABLE = 15
 
 
 @pytest.fixture
@@ -53,3 +54,16 @@ def test_member_leaves_a_group_that_is_too_large_for_a_downgrade(node):
     assert group_types(node)["g"] == "consumer"
     assert node.request("LeaveGroup", 2, {"GroupId": "g", "MemberId": classic[0]})["ErrorCode"] == 0
     assert group_types(node)["g"] == "classic"
+
+
+def test_many_share_groups_do_not_wait_in_turn_for_a_missing_coordinator():
+    """A wait of 15 s for each group would exceed the connection's limit."""
+    with Cluster(combined=["dohle"], brokers=["dohle"]) as cluster:
+        cluster.start()
+        for topic, broker in (("t", 1), ("__consumer_offsets", 1), ("__share_group_state", 2)):
+            cluster.create_topic(topic, assignment=[[broker]])
+        wait_for("the group coordinator", lambda: commit(cluster[1], "first", [0]) == {0})
+        cluster[2].stop()
+        groups = [{"GroupId": f"g{i}", "Topics": [{"TopicName": "t", "Partitions": [0]}]} for i in range(100)]
+        response = cluster.request("DescribeShareGroupOffsets", 0, {"Groups": groups})
+        assert [group["Topics"][0]["Partitions"][0]["ErrorCode"] for group in response["Groups"]] == [COORDINATOR_NOT_AVAILABLE] * 100
