@@ -14,6 +14,7 @@
 #include "broker/api.h"
 #include "io/budget.h"
 #include "log/format/meta_properties.h"
+#include "sys/memory.h"
 
 enum process_state {
     PROCESS_LOADING,       /* The metadata log is replayed into every shard's image. */
@@ -64,6 +65,7 @@ struct process {
     pthread_mutex_t quota_lock; /* Guards the first shard's quotas, which all shards charge. */
     struct sasl_listener *_Atomic sasl; /* NULL without SASL. */
     struct budget tier_copies, tier_cache;
+    struct memory_share coordinator_memory; /* The state machines of all coordinators. */
     struct rate_limit tier_copy_rate, tier_fetch_rate;
     struct replication_rates {
         struct rate_limit all, out_of_sync; /* What each counts; see replica/throttle.h. */

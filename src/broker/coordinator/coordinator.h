@@ -146,6 +146,20 @@ struct replica *coordinator_replica(const struct coordinator_part *part);
 /* The coordinator epoch of an active partition: its leader epoch. */
 int32_t coordinator_epoch(const struct coordinator_part *part);
 
+/* ---- memory ---------------------------------------------------------------------------------- */
+
+/* The memory for a state machine's state. It is a counted part of the node's, for all shards. */
+struct mem *coordinator_mem(struct node *node);
+
+enum coordinator_growth {
+    COORDINATOR_NEW_ID,     /* A group or a transactional id. These are refused first. */
+    COORDINATOR_NEW_MEMBER, /* Of a group that exists. */
+};
+
+/* Whether a client may create such state now. If not, this logs a warning, and the request is to
+ * get COORDINATOR_NOT_AVAILABLE. Loading and the requests of existing members never ask. */
+MUST_USE bool coordinator_may_grow(struct node *node, enum coordinator_growth growth);
+
 /* ---- records from clients -------------------------------------------------------------------- */
 
 /* Whether a coordinator could load a batch that a client wants to append to its topic. The batch

@@ -55,6 +55,7 @@ struct coordinator {
     /* Only in a shard's first coordinator: a ring of the latest deleted topics, or NULL. */
     struct uuid *deleted_topics;
     uint64_t deleted_count;
+    struct say_limit growth_refusals; /* Likewise only in the first. */
     max_align_t shared[];
 };
 

@@ -212,8 +212,8 @@ static void *create(struct node *node, struct coordinator_part *part)
     };
     struct group_machine *m = mem_get(node->mem, sizeof(*m));
     if (m == NULL) return NULL;
-    m->groups =
-        groups_new(node->mem, &options, io_random(node->io, IO_RANDOM_HASH), io_now_ms(node->io));
+    m->groups = groups_new(coordinator_mem(node), &options, io_random(node->io, IO_RANDOM_HASH),
+                           io_now_ms(node->io));
     if (m->groups == NULL) return mem_put(node->mem, m, sizeof(*m));
     m->node = node;
     m->part = part;
@@ -381,6 +381,20 @@ enum kafka_error group_coordinator_find(struct node *node,
                                         struct coordinator_part **out)
 {
     return coordinator_find(group_coordinator(node), group, out);
+}
+
+enum kafka_error group_admit(struct coordinator_part *part, struct view group)
+{
+    bool admitted = groups_have(group_coordinator_groups(part), group) ||
+                    coordinator_may_grow(coordinator_node(part), COORDINATOR_NEW_ID);
+    return admitted ? KAFKA_NONE : KAFKA_COORDINATOR_NOT_AVAILABLE;
+}
+
+enum kafka_error group_admit_member(struct coordinator_part *part, struct view group)
+{
+    bool admitted = group_admit(part, group) == KAFKA_NONE &&
+                    coordinator_may_grow(coordinator_node(part), COORDINATOR_NEW_MEMBER);
+    return admitted ? KAFKA_NONE : KAFKA_COORDINATOR_NOT_AVAILABLE;
 }
 
 struct groups *group_coordinator_groups(struct coordinator_part *part)

@@ -191,6 +191,7 @@ static void commit_begin(struct commit *commit)
     struct coordinator_part *part;
     struct step step;
     enum kafka_error error = group_coordinator_find(node_of(request->shard), in->group_id, &part);
+    if (error == KAFKA_NONE) error = group_admit(part, in->group_id);
     if (error == KAFKA_NONE) {
         struct offsets_commit by = {
             .group_id = in->group_id,

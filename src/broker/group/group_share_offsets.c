@@ -56,6 +56,7 @@ static struct group_share_change *begin(struct request *request,
     request->parked = response;
     enum kafka_error error = group_coordinator_find(node_of(request->shard), group, &part);
     if (group.size == 0) error = KAFKA_INVALID_GROUP_ID;
+    if (error == KAFKA_NONE && operation == SHARE_INITIALIZE) error = group_admit(part, group);
     if (error == KAFKA_NONE)
         change = group_share_begin(part, group, operation, (uint32_t)topic_count);
     if (change == NULL) {

@@ -92,7 +92,8 @@ static enum kafka_error append(struct txn_commit *commit, struct coordinator_par
     };
     struct step step;
     coordinator_step(part, &step, request);
-    enum kafka_error error = offsets_commit_check(groups, &step, &by);
+    enum kafka_error error = group_admit(part, in->group_id);
+    if (error == KAFKA_NONE) error = offsets_commit_check(groups, &step, &by);
     for (uint32_t i = 0; error == KAFKA_NONE && i < commit->count; i++) {
         enum kafka_error result = offsets_commit_put(groups, &step, &by, &commit->accepted[i].put);
         *commit->accepted[i].error_code = (int16_t)result;

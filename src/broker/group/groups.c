@@ -127,6 +127,8 @@ void handle_join_group(struct shard *shard, struct request *request)
     enum kafka_error error = member_gate(request, in->group_id, &part);
     if (error == KAFKA_NONE && !registry_group_may_join(request, in->group_id, in->protocol_type))
         error = KAFKA_GROUP_AUTHORIZATION_FAILED;
+    if (error == KAFKA_NONE && in->member_id.size == 0)
+        error = group_admit_member(part, in->group_id);
     if (error != KAFKA_NONE) {
         bool routed = error == KAFKA_NOT_COORDINATOR || error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
         join_refused(call, error, routed ? VIEW_EMPTY : in->member_id); /* As in Kafka. */
@@ -292,7 +294,9 @@ static enum kafka_error consumer_gate(struct request *request, struct coordinato
     for (int32_t i = 0; i < in->subscribed_topic_names.count; i++)
         if (!auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC, in->subscribed_topic_names.items[i]))
             return KAFKA_TOPIC_AUTHORIZATION_FAILED;
-    return group_coordinator_find(node, in->group_id, part);
+    enum kafka_error error = group_coordinator_find(node, in->group_id, part);
+    return error == KAFKA_NONE && in->member_epoch == 0 ? group_admit_member(*part, in->group_id)
+                                                        : error;
 }
 
 /* `fresh`: the request has an expression that is new to the group. */

@@ -61,12 +61,16 @@ static struct heartbeat_call *call_new(struct request *request, const struct eng
 
 /* Run the heartbeat unless it has an error already. Returns the partition that is to hold the
  * response, or NULL if the response was sent. */
-static struct coordinator_part *run(struct heartbeat_call *call, struct view group_id)
+static struct coordinator_part *run(struct heartbeat_call *call,
+                                    struct view group_id,
+                                    int32_t member_epoch)
 {
     struct coordinator_part *part = NULL;
     enum kafka_error error = KAFKA_NONE;
     if (call->heartbeat.error == KAFKA_NONE)
         error = group_coordinator_find(node_of(call->request->shard), group_id, &part);
+    if (error == KAFKA_NONE && part != NULL && member_epoch == 0)
+        error = group_admit_member(part, group_id);
     while (error == KAFKA_NONE && part != NULL) {
         struct step step;
         coordinator_step(part, &step, call->request);
@@ -96,7 +100,7 @@ void handle_share_group_heartbeat(struct shard *shard, struct request *request)
     for (int32_t i = 0; h->error == KAFKA_NONE && i < in->subscribed_topic_names.count; i++)
         if (!auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC, in->subscribed_topic_names.items[i]))
             h->error = KAFKA_TOPIC_AUTHORIZATION_FAILED;
-    struct coordinator_part *part = run(call, in->group_id);
+    struct coordinator_part *part = run(call, in->group_id, in->member_epoch);
     if (part == NULL) return;
     if (h->error == KAFKA_NONE && in->member_epoch >= 0)
         group_share_initialize(part, in->group_id, &request->arena);
@@ -112,7 +116,7 @@ void handle_streams_group_heartbeat(struct shard *shard, struct request *request
     call->error_code = &out->error_code;
     call->error_message = &out->error_message;
     streams_topics_check(request, &call->heartbeat);
-    struct coordinator_part *part = run(call, in->group_id);
+    struct coordinator_part *part = run(call, in->group_id, in->member_epoch);
     if (part == NULL) return;
     if (call->heartbeat.error == KAFKA_NONE) streams_topics_create(request, &call->heartbeat);
     group_hold(part, &call->hold, call->heartbeat.error);

@@ -395,6 +395,7 @@ static struct process *allocate_all(const struct node_options *options)
     process->handler_count = spread_handlers(api_table, process->shard_count, process->handlers);
     if (options->faults != NULL) fault_inject_handlers(process);
     list_init(&process->creating);
+    memory_share(&process->coordinator_memory, io_mem(options->io), 0);
     for (uint32_t i = 0; i < process->shard_count; i++) {
         process->peers[i] = node_new(options, process, i);
         if (process->peers[i] != NULL) continue;

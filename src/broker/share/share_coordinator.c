@@ -88,7 +88,7 @@ static void *create(struct node *node, struct coordinator_part *part)
     m->part = part;
     shard_timer_init(&m->prune_timer, prune_due);
     shard_timer_init(&m->cold_timer, cold_due);
-    share_states_init(&m->all, node->mem, node->image, (int32_t)updates,
+    share_states_init(&m->all, coordinator_mem(node), node->image, (int32_t)updates,
                       io_random(node->io, IO_RANDOM_HASH));
     return m;
 }

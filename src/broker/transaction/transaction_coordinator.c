@@ -74,7 +74,8 @@ static void *create(struct node *node, struct coordinator_part *part)
     m->shared = coordinator_shared(transaction_coordinator(node));
     list_init(&m->completions);
     list_init(&m->id_waiters);
-    transactions_init(&m->all, node->mem, &options, io_random(node->io, IO_RANDOM_HASH));
+    transactions_init(&m->all, coordinator_mem(node), &options,
+                      io_random(node->io, IO_RANDOM_HASH));
     return m;
 }
 

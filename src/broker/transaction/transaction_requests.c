@@ -81,6 +81,9 @@ static enum kafka_error init_decide(struct transaction_operation *operation,
                                     struct step *step)
 {
     const struct init_producer_id_request *in = operation->request->message;
+    if (transactions_find(all, operation->in.id) == NULL &&
+        !coordinator_may_grow(node_of(operation->request->shard), COORDINATOR_NEW_ID))
+        return KAFKA_COORDINATOR_NOT_AVAILABLE;
     enum kafka_error error = transaction_init(
         all, step, &operation->in, in->enable2_pc ? INT32_MAX : in->transaction_timeout_ms);
     /* An administrator aborts a transaction with the same request as the producer's successor. */

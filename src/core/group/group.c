@@ -114,6 +114,11 @@ uint32_t groups_count(const struct groups *groups)
     return groups->by_id.count;
 }
 
+bool groups_have(const struct groups *groups, struct view id)
+{
+    return groups_find(groups, id) != NULL;
+}
+
 /* ---- slices ---------------------------------------------------------------------------------- */
 
 uint64_t groups_work_take(struct groups *groups)

@@ -155,3 +155,4 @@ MUST_USE enum step_result group_delete(struct groups *groups,
                                        enum kafka_error *out);
 
 uint32_t groups_count(const struct groups *groups);
+bool groups_have(const struct groups *groups, struct view id);
