@@ -15,6 +15,8 @@
 #include "broker/controller/controller_inside.h"
 #include "broker/metadata/metadata.h"
 #include "broker/replica/replica.h"
+#include "gen/config_record.h"
+#include "gen/partition_change_record.h"
 #include "sim/harness/cluster.h"
 #include "sim/scenarios/client_caller.h"
 #include "sim/scenarios/stage.h"
@@ -248,6 +250,43 @@ static void memory_to_decide_comes_back(void **state)
     scene_end(scene);
 }
 
+/* ---- invalid records ------------------------------------------------------------------------- */
+
+/* A valid record comes first, which must be taken back with the step. */
+static void expect_refused(struct scene *scene, bool encodable)
+{
+    static const uint8_t too_long[INT16_MAX + 1];
+    struct controller *c = controller_of(node_at(scene, 0));
+    int64_t end = controller_log_end(c);
+    struct arena arena;
+    struct step step;
+    arena_init(&arena, node_at(scene, 0)->mem, 0);
+    controller_step_start(c, &step, &arena);
+    struct config_record *config = step_add(&step, &wire_config_record, 0);
+    config->resource_type = IMAGE_RESOURCE_TOPIC;
+    config->resource_name = VIEW("before");
+    config->name = VIEW("retention.ms");
+    config->value = encodable ? VIEW("1") : view_of(too_long, sizeof(too_long));
+    if (encodable) /* Its partition does not exist. */
+        assert_non_null(step_add(&step, &wire_partition_change_record, 0));
+    assert_int_equal(controller_commit_step(c, &step, 0), LOG_E_INVALID);
+    assert_int_equal(controller_log_end(c), end);
+    arena_free(&arena);
+    all_follow(scene);
+}
+
+static void an_invalid_step_is_not_appended(void **state)
+{
+    (void)state;
+    struct scene *scene = scene_new(3);
+    expect_refused(scene, false);
+    expect_refused(scene, true);
+    expect(scene, "CreateTopics 7", "after", "'errorCode':0");
+    stage_pass(&scene->stage, 3000);
+    all_follow(scene);
+    scene_end(scene);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -255,6 +294,7 @@ int main(void)
         cmocka_unit_test(a_full_disk_lets_a_topic_be_deleted),
         cmocka_unit_test(memory_to_follow_comes_back),
         cmocka_unit_test(memory_to_decide_comes_back),
+        cmocka_unit_test(an_invalid_step_is_not_appended),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
