@@ -56,6 +56,7 @@ class TrialCluster(Secured):
 class Operator:
     def __init__(self, cluster, world):
         self.cluster, self.world, self.last, self.seconds = cluster, world, None, DEADLINE_SECONDS
+        self.undo = None  # Called when a step is stuck, because a request of the client can take effect late.
         self.registry = Registry(cluster.registry_ports[0], login("admin"))
 
     def check_nodes(self):
@@ -63,8 +64,15 @@ class Operator:
             assert node.running, f"node {node.id} has stopped with status {node.process.returncode}"
 
     def retry(self, what, attempt):
+        undo_time = time.monotonic() + 3
+
         def checked():
+            nonlocal undo_time
             self.check_nodes()
+            if self.undo and time.monotonic() > undo_time:
+                undo, self.undo = self.undo, None
+                undo()
+                self.undo, undo_time = undo, time.monotonic() + 3
             with contextlib.suppress(OSError, EOFError):
                 return attempt()
         return until(checked, lambda: f"{what}; the last response was {brief(self.last)}", self.seconds)

@@ -18,11 +18,11 @@ from players import Client
 from registry_player import RegistryPlayer
 from report import Report
 from topic_calls import values_of
-from usual_values import World
+from usual_values import METADATA_TOPIC, World
 
 ADMINISTRATOR, RESTRICTED, IMPOSTOR = "administrator", "restricted", "impostor"
 MADE_UP_NODES = [11, 12, 13, 14]
-INTERNAL_TOPICS = ["__consumer_offsets", "__transaction_state", "__share_group_state", "__remote_log_metadata", "__cluster_metadata", "_schemas"]
+INTERNAL_TOPICS = ["__consumer_offsets", "__transaction_state", "__share_group_state", "__remote_log_metadata", METADATA_TOPIC, "_schemas"]
 # Fields that say which node sends a request, or which node it removes.
 NODE_FIELDS = ("BrokerId", "ReplicaId", "ControllerId", "LeaderId", "CandidateId")
 DUPLICATE_ID = "duplicate node.id"
@@ -99,6 +99,9 @@ class Trial:
         operator.ask("FindCoordinator", 6, {"KeyType": 2, "CoordinatorKeys": ["g:AAAAAAAAAAAAAAAAAAAAAg:0"]})
         self.kept = [NAME]
         operator.prepare_topics(self.rng, self.kept)
+        operator.retry("the internal topics, which must not get a made-up broker", lambda: set(INTERNAL_TOPICS) - set(operator.topics()) == {METADATA_TOPIC})
+        if role == ADMINISTRATOR:
+            operator.undo = functools.partial(operator.undo_cluster_changes, self.made_up_brokers)
         user, judge, judge_text = "admin", lambda *unused: [], lambda data: []
         if role == RESTRICTED:
             permissions.prepare(operator)
@@ -188,6 +191,9 @@ class Trial:
             self.operator.ask("ListGroups", 4, {}, nodes=[node])
             self.operator.ask("ListTransactions", 0, {}, nodes=[node])
         if self.setup.role != IMPOSTOR:
+            if self.operator.undo:
+                self.operator.undo()
+            self.operator.prepare_topics(self.rng, self.kept)
             self.bystander.work()
             self.bystander.check_records()
             self.check_copy()
