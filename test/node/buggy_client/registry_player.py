@@ -58,6 +58,7 @@ class RegistryPlayer:
         self.ports, self.rng, self.report, self.judge, self.foreign = ports, rng, report, judge, foreign_subjects
         self.headers = {"Content-Type": MEDIA_TYPE, **login(user)}
         self.subjects, self.ids, self.guids, self.episodes = [], [1], ["0"], 0
+        self.failures = 0  # Requests that the registry could not serve.
 
     def subject(self):
         return self.rng.choice(self.foreign if self.foreign and self.rng.random() < 0.2 else self.subjects)
@@ -104,8 +105,11 @@ class RegistryPlayer:
         rng, self.episodes = self.rng, self.episodes + 1
         self.subjects = [f"own-{self.episodes}-value"] * 4 + [f"own-{rng.randrange(self.episodes)}-value", f":.own:own-{self.episodes}"]
         connection, pair = http.client.HTTPConnection("127.0.0.1", rng.choice(self.ports), timeout=DEADLINE_SECONDS), rng.choice(PAIRS)
+        failures_before = self.failures
         with contextlib.closing(connection):
             for _ in range(EPISODE_REQUESTS):
+                if self.failures > failures_before:  # Each further request might wait for the topic as long.
+                    break
                 method, pattern = ("POST", "subjects/S/versions") if rng.random() < 0.25 else rng.choice(ROUTES)
                 self.call(connection, f"{method} /{pattern}", method, *self.request(method, pattern, pair))
 
@@ -118,12 +122,14 @@ class RegistryPlayer:
             data = response.read()
         except TimeoutError:
             self.report.fault(f"no response to {route}", description)
+            self.failures += 1
             connection.close()
             return
         except (OSError, http.client.HTTPException):  # The caller checks that the node is up.
             connection.close()
             return
         self.report.responded(route, [response.status] * (response.status >= 300))
+        self.failures += response.status >= 500
         faults, value = self.judge(data), None
         if "json" in response.headers.get("Content-Type", "") and response.status != 204 and not (route.endswith("/schema") and response.status == 200):
             try:

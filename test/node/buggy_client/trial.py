@@ -129,7 +129,8 @@ class Trial:
 
     def play(self, requests):
         while self.report.requests.total() < requests:
-            player = self.registry_player if self.rng.random() < 0.1 else self.client
+            has_registry = self.setup.role != IMPOSTOR or not self.registry_player.failures
+            player = self.registry_player if self.rng.random() < 0.1 and has_registry else self.client
             player.play_episode()
             if self.setup.role == IMPOSTOR:
                 self.try_to_recover()
