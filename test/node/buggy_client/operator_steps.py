@@ -146,6 +146,7 @@ class Operator:
         for entry in self.ask("DescribeClientQuotas", 1, {})["Entries"]:
             operations = [{"Key": value["Key"], "Remove": True} for value in entry["Values"]]
             self.ask("AlterClientQuotas", 1, {"Entries": [{"Entity": entry["Entity"], "Ops": operations}]})
+        self.world.has_quotas = False
         levels = self.features()
         while made_up_brokers:
             self.ask("UnregisterBroker", 0, {"BrokerId": made_up_brokers.pop()}, tolerated=(102,))

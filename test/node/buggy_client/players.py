@@ -56,13 +56,14 @@ class Call:
     request: dict
     odd: bool
     player: "Player"
+    may_be_throttled: bool
     sent: float = dataclasses.field(default_factory=time.monotonic)
     outcome: str = "no response"
 
     def may_wait(self):
-        """It waits for other members, or has asked for a long wait."""
+        """It waits for other members or a quota, or has asked for a long wait."""
         flags = APIS[self.api].get("flags", ())
-        return ("longPoll" in flags and "renewsSession" in flags) or any(
+        return self.may_be_throttled or ("longPoll" in flags and "renewsSession" in flags) or any(
             self.request.get(name, 0) > 5000 for name in ("TimeoutMs", "timeoutMs", "MaxWaitMs"))
 
     def __str__(self):
@@ -178,7 +179,7 @@ class Client:
         nodes = self.cluster.nodes
         port = nodes[self.routes.get(self.route(player, api), 0) % len(nodes)].sasl_ports[to_controller]
         data = messages.request_bytes(api, version, request, 1, player.knowledge.client_id)
-        call, copies = Call(api, version, request, odd, player), 2 if rng.random() < 0.03 else 1
+        call, copies = Call(api, version, request, odd, player, self.world.has_quotas), 2 if rng.random() < 0.03 else 1
         self.report.sent(api, call)
         with contextlib.suppress(OSError, EOFError):  # The caller checks that the node is up.
             if player.links.get(port) not in self.links:

@@ -117,6 +117,7 @@ class Trial:
         """False for what an administrator may do, but what would rightly stop the bystander for good."""
         if self.setup.role == RESTRICTED:
             return True
+        self.world.has_quotas |= api == "AlterClientQuotas"
         if api == "BrokerRegistration" and request["BrokerId"] not in self.world.real_nodes:
             self.made_up_brokers.add(request["BrokerId"])
         if api in ("Vote", "BeginQuorumEpoch", "EndQuorumEpoch") and self.setup.role == ADMINISTRATOR and self.setup.dynamic and self.setup.nodes > 1:

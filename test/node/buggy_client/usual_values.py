@@ -49,6 +49,7 @@ class World:
     log_dirs: list = dataclasses.field(default_factory=list)
     snapshot: dict = dataclasses.field(default_factory=dict)
     schema_id: int = 1
+    has_quotas: bool = False  # The client may have set one that throttles it for hours.
 
 
 class Knowledge:
