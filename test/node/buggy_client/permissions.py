@@ -49,12 +49,13 @@ def has_error_code(message):
 
 
 def judge(world, call, response, frame):
-    if call.request.get("ShareSessionEpoch") == -1 and not any(topic_calls.values_of(call.request, "AcknowledgementBatches")):
-        return leaks(frame)  # It only closes a session, and gets its own partitions back.
+    hidden = {NAME, world.topic_ids[NAME], world.topic_ids[CANARY]}
+    if call.api == "ShareFetch" and call.request["ShareSessionEpoch"] == -1:  # It fetches nothing, and gets the partitions that it names back.
+        hidden -= {topic.get("TopicId") for topic in call.request["Topics"] if not any(topic_calls.values_of(topic, "AcknowledgementBatches"))}
     named = {name: call.request[name] for name in ("GroupId", "TransactionalId", "Key") if name in call.request}
     if call.api == "Produce" and not any(data[22:23] and data[22] & 16 for data in topic_calls.values_of(call.request, "Records") if data):
         named = {}  # Only a transactional batch uses the transactional id.
-    granted = successes_for(response | named, {NAME, world.topic_ids[NAME], world.topic_ids[CANARY]})
+    granted = successes_for(response | named, hidden)
     return leaks(frame) + [f"the restricted user's {call.api} has succeeded for the bystander's resource" for _ in granted]
 
 
