@@ -260,8 +260,9 @@ static void replay_batches(struct check_replay *replay, struct view batches)
         replay_epoch(replay, &header);
         replay_producer(replay, &header, batch);
         replay->end = batch_last_offset(&header) + 1;
-        /* Such a batch stands for offsets whose loss was accepted. */
-        if (header.magic == 2 && header.record_count == 0 && header.producer_id < 0)
+        /* Such a batch stands for offsets whose loss was accepted, or for a compacted marker. */
+        if (header.magic == 2 && header.record_count == 0 &&
+            (header.producer_id < 0 || (header.attributes & BATCH_CONTROL) != 0))
             replay->removed_end = replay->end;
     }
 }

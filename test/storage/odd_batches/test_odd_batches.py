@@ -16,6 +16,7 @@ from dohle import Node, check_dohle, until
 from nodes import Cluster
 from support import SMALL, TRANSACTIONAL, backup, contents, log, mirror, new_archive, offset, restore, write
 from tier_stores import folder_store
+from topic_calls import errors_of
 from topic_client import ask, create, delete, fetch, list_offsets, try_produce
 
 LONG_MAX, INT_MAX = 2**63 - 1, 2**31 - 1
@@ -260,6 +261,27 @@ def test_dohle_consume_reads_past_wrong_offsets(name):
         done = check_dohle("consume", "t", "-b", node.address)
         values = done.stdout.split()
         assert values[0] == "before" and values[-2:] == ["after", "last"] and "wrong offsets" in done.stderr, done
+
+
+def test_log_check_accepts_an_epoch_whose_only_marker_was_compacted():
+    """A producer is fenced between two transactions. Compaction empties that marker, and leaves no gap before it."""
+    def mark(epoch, committed):
+        marker = {"ProducerId": 2, "ProducerEpoch": epoch, "TransactionResult": committed, "Topics": [{"Name": "t", "PartitionIndexes": [0]}]}
+        assert not errors_of(ask(node, "WriteTxnMarkers", 1, {"Markers": [marker]}))
+
+    def is_emptied():
+        try_produce(node, "t", odd(record(b"v", b"unique%d" % time.monotonic_ns())))
+        return batches.Batch(fetch(node, "t", offset=2)["Records"]).count == 0
+
+    with Node(SETTINGS) as node:
+        create(node, "t", configs={**COMPACTED, **ONE_BATCH_PER_SEGMENT, "delete.retention.ms": 0})
+        transactional = odd(record(b"v", b"k"), attributes=TRANSACTIONAL, pid=2, producer_epoch=0, sequence=0)
+        assert try_produce(node, "t", transactional, TransactionalId="id")[0]["ErrorCode"] == 0
+        mark(0, True)
+        mark(1, False)
+        until(is_emptied)
+        assert node.stop() == 0
+        check_dohle("log", "check", node.directory)
 
 
 def test_the_longest_delay_keeps_deleted_files():
