@@ -168,7 +168,7 @@ class Operator:
 
     def write(self, topic, partition, value, key):
         batch = batches.batch([batches.record(value, key)], first_ms=int(time.time() * 1000))
-        return self.ask(*topic_calls.produce(topic, {partition: batch}))["Responses"][0]["PartitionResponses"][0]["BaseOffset"]
+        return self.ask(*topic_calls.produce(topic, {partition: batch}, acks=-1))["Responses"][0]["PartitionResponses"][0]["BaseOffset"]
 
     def log_start(self, topic, partition):
         return self.ask(*topic_calls.list_offsets(topic, [partition], -2))["Topics"][0]["Partitions"][0]["Offset"]

@@ -45,8 +45,8 @@ class Setup:
 
 
 def logged_errors(setup):
-    """Only an impostor can make a node log an error."""
-    return pytest.mark.logs_errors(*[""] * (setup.role == IMPOSTOR))
+    """A node rightly logs an error if a made-up node claims to lead its quorum."""
+    return pytest.mark.logs_errors(*{IMPOSTOR: [""], ADMINISTRATOR: ["leads another quorum with this cluster id"], RESTRICTED: []}[setup.role])
 
 
 class Trial:
