@@ -192,7 +192,11 @@ class Client:
                 self.close(link)
 
     def receive(self, seconds):
-        for link in select.select(self.links, [], [], seconds)[0]:
+        poll = select.poll()  # The reservations of ports leave descriptors that are too high for select().
+        for link in self.links:
+            poll.register(link, select.POLLIN)
+        ready = dict(poll.poll(seconds * 1000))
+        for link in [link for link in self.links if link.fileno() in ready]:
             try:
                 for frame in link.frames():
                     assert link.calls, f"a response without a request: {brief(frame)}"
