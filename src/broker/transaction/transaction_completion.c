@@ -2,7 +2,11 @@
  *
  * It waits until the Prepare record is committed, and then sends WriteTxnMarkers in rounds, one
  * request per leader, until every partition has acknowledged its marker or no longer exists. It
- * gives up only when the coordinator is unloaded; the next one starts over from the log. */
+ * gives up only when the coordinator is unloaded; the next one starts over from the log.
+ *
+ * A partition refuses a marker if it has one with a higher coordinator epoch. Either this
+ * coordinator has a successor, or an administrator has made that epoch up. After a leadership
+ * barrier has ruled out the first, the next round uses a higher epoch. */
 #include "broker/shard/rpc.h"
 #include "broker/transaction/transaction_inside.h"
 #include "gen/write_txn_markers_request.h"
@@ -23,8 +27,10 @@ struct completion {
     struct arena round; /* The calls. They borrow nothing from the transaction. */
     uint32_t calls;     /* In flight. */
     uint32_t count, remaining;
-    bool decided;   /* The Prepare record is committed. */
-    bool written[]; /* By position among the transaction's partitions. */
+    uint32_t fenced;    /* Partitions that have refused the coordinator epoch in this round. */
+    int64_t epoch_step; /* Added to the coordinator epoch. */
+    bool decided;       /* The Prepare record is committed. */
+    bool written[];     /* By position among the transaction's partitions. */
 };
 
 struct marker_call {
@@ -114,6 +120,11 @@ static void note_result(struct completion *c, struct view key, int16_t error)
     if (error == KAFKA_INVALID_PRODUCER_EPOCH) {
         /* No retry can succeed. If a newer coordinator is the reason, this one cannot commit. */
         report(c, key, error, "the partition has a newer epoch of this producer and is skipped");
+    } else if (error == KAFKA_TRANSACTION_COORDINATOR_FENCED) {
+        c->fenced++;
+        if (c->epoch_step == 0)
+            report(c, key, error, "retrying with a higher epoch if this is still its coordinator");
+        return;
     } else if (error != KAFKA_NONE) {
         if (c->backoff_ms == BACKOFF_MAX_MS) report(c, key, error, "retrying");
         return;
@@ -140,6 +151,19 @@ static void note_response(struct completion *c, const struct write_txn_markers_r
     }
 }
 
+/* The response does not say which epoch the partition has, so the step doubles. */
+static void leadership_confirmed(struct coordinator_hold *hold, enum kafka_error error)
+{
+    struct completion *c = container_of(hold, struct completion, hold);
+    if (!is_active(c)) return;
+    if (error != KAFKA_NONE) {
+        retry_later(c);
+        return;
+    }
+    c->epoch_step = MIN(2 * c->epoch_step + 1, INT32_MAX);
+    shard_timer_set(c->node->shard, &c->timer, io_now_ms(c->node->io));
+}
+
 static void call_done(struct rpc_call *rpc, enum kafka_error error, const void *response)
 {
     const struct marker_call *call = container_of(rpc, struct marker_call, rpc);
@@ -154,10 +178,14 @@ static void call_done(struct rpc_call *rpc, enum kafka_error error, const void *
     else
         note_result(c, call->partitions.keys[0], (int16_t)error);
     if (c->calls > 0) return;
-    if (c->remaining == 0)
+    if (c->remaining == 0) {
         complete(c);
-    else
+    } else if (c->fenced == c->remaining) { /* No other partition gets the higher epoch. */
+        c->hold.done = leadership_confirmed;
+        coordinator_confirm(c->machine->part, &c->hold, KAFKA_NONE);
+    } else {
         retry_later(c);
+    }
 }
 
 /* ---- a round --------------------------------------------------------------------------------- */
@@ -165,6 +193,7 @@ static void call_done(struct rpc_call *rpc, enum kafka_error error, const void *
 static void call_send(struct completion *c, struct marker_call *call)
 {
     const struct transaction_metadata *now = &c->transaction->now;
+    int64_t epoch = coordinator_epoch(c->machine->part) + c->epoch_step;
     int32_t count;
     const struct transaction_topic *topics =
         transaction_topics(&c->round, call->partitions, &count);
@@ -182,7 +211,7 @@ static void call_send(struct completion *c, struct marker_call *call)
         .transaction_result = now->state == TRANSACTION_PREPARE_COMMIT,
         .topics.items = items,
         .topics.count = count,
-        .coordinator_epoch = coordinator_epoch(c->machine->part),
+        .coordinator_epoch = (int32_t)MIN(epoch, INT32_MAX),
         .transaction_version = (int8_t)now->version,
     };
     call->request.markers.items = &call->marker;
@@ -222,6 +251,7 @@ static void send_round(struct completion *c)
     struct marker_call *calls = NULL;
     assert(c->decided && c->calls == 0);
     arena_reset(&c->round);
+    c->fenced = 0;
     for (uint32_t i = 0; i < c->count; i++) {
         struct view key = c->transaction->now.partitions.keys[i];
         struct rpc_target target;

@@ -122,8 +122,6 @@ class Trial:
             self.made_up_brokers.add(request["BrokerId"])
         if api in ("Vote", "BeginQuorumEpoch", "EndQuorumEpoch") and self.setup.role == ADMINISTRATOR and self.setup.dynamic and self.setup.nodes > 1:
             return False  # A removed voter that has stored a higher epoch cannot make the others follow.
-        if api == "WriteTxnMarkers" and self.setup.role == ADMINISTRATOR and any(epoch > 0 for epoch in values_of(request, "CoordinatorEpoch")):
-            return False  # It may fence the real coordinator, as on Kafka, and a backup waits for that producer's next commit.
         sender = {"UpdateRaftVoter": "VoterId", "AlterPartition": "BrokerId"}.get(api)
         senders = [request[sender]] if sender else [value for name in NODE_FIELDS for value in values_of(request, name)]
         return self.setup.role == IMPOSTOR or not set(senders) & set(self.world.real_nodes)
