@@ -407,7 +407,7 @@ USUAL = {
     **rules("BrokerHeartbeat.OfflineLogDirs BrokerHeartbeat.CordonedLogDirs", lambda d: [directory(d, d.facts["BrokerId"])] * d.chance(0.05)),
     **rules("Directories.Id ReplicaDirectoryId CandidateDirectoryId", lambda d: directory(d, d.facts["BrokerId"])),
     "Partitions.NewIsrWithEpochs": lambda d: [{"BrokerId": node, "BrokerEpoch": -1} for node in replicas(d)], "LeaderRecoveryState": one_of(*[0] * 19, 1),
-    "VoterId": lambda d: d.facts["BrokerId"] if d.api == "UpdateRaftVoter" or d.chance(0.2) else d.rng.choice(list(d.world.real_nodes)),
+    "VoterId": lambda d: d.facts["BrokerId"] if d.chance(0.5 if d.api == "UpdateRaftVoter" else 0.2) else d.rng.choice(list(d.world.real_nodes)),
     "VoterDirectoryId": lambda d: directory(d, d.struct["VoterId"]) if "VoterId" in d.struct else bytes(16),
     **rules("Vote.VoterId BeginQuorumEpoch.VoterId", constant(-1)), "KRaftVersionFeature.MinSupportedVersion": constant(0),
     "KRaftVersionFeature.MaxSupportedVersion": constant(1), "Vote.ReplicaEpoch": lambda d: d.of_partition("LeaderEpoch") + d.pick(0, 0, 1),
