@@ -10,7 +10,7 @@ from trial import ADMINISTRATOR, IMPOSTOR, RESTRICTED, Setup, logged_errors
 TRIAL_REQUESTS = 15000
 SETUPS = [Setup(ADMINISTRATOR, shards=1), Setup(ADMINISTRATOR, shards=4, dynamic=True), Setup(ADMINISTRATOR, shards=8), Setup(ADMINISTRATOR, nodes=3),
           Setup(ADMINISTRATOR, nodes=3, dynamic=True), Setup(RESTRICTED, shards=1), Setup(RESTRICTED, shards=8), Setup(RESTRICTED, nodes=3),
-          Setup(IMPOSTOR, shards=1), Setup(IMPOSTOR, shards=4, dynamic=True), Setup(IMPOSTOR, nodes=3, dynamic=True)]
+          Setup(IMPOSTOR, shards=1), Setup(IMPOSTOR, shards=4, dynamic=True), Setup(IMPOSTOR, nodes=3), Setup(IMPOSTOR, nodes=3, dynamic=True)]
 COUNT = -(-int(os.environ.get("BUGGY_REQUESTS", "1000000")) // TRIAL_REQUESTS)
 TRIALS = [*itertools.islice(itertools.cycle(SETUPS), COUNT), *(Setup(ADMINISTRATOR, shards=shards, sanitized=False) for shards in (1, 8) * (COUNT // 20))]
 # A player logs in before its first request, and no topology description plugin exists.
