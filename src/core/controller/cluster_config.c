@@ -2,6 +2,7 @@
  * records that change them. Who may alter which, and how it is asked for: cluster_alter.c. */
 #include "core/controller/cluster_internal.h"
 
+#include "core/restore.h"
 #include "gen/clear_elr_record.h"
 #include "gen/config_record.h"
 
@@ -256,6 +257,20 @@ static const char *config_schema_validation_fault(const struct config_result *re
     return NULL;
 }
 
+/* DescribeConfigs trims values, so a blank id would make the topic read-only without showing why.
+ */
+static const char *config_restore_id_fault(const struct config_result *result)
+{
+    for (uint32_t i = 0; i < result->count; i++) {
+        const struct cluster_override *override = &result->overrides[i];
+        if (view_is(override->name, RESTORE_CONFIG) && override->value.size > 0 &&
+            config_trim(override->value).size == 0 &&
+            !view_equal(override->value, image_config(result->before, override->name)))
+            return RESTORE_CONFIG " must not consist of white space; leave it out";
+    }
+    return NULL;
+}
+
 struct view cluster_topic_configs_fault(struct cluster *cluster,
                                         struct step *step,
                                         const struct image_configs *before,
@@ -274,6 +289,7 @@ struct view cluster_topic_configs_fault(struct cluster *cluster,
     struct config_result result = {cluster, step, before, overrides, count};
     const char *fault = config_tiering_fault(&result);
     if (fault == NULL) fault = config_schema_validation_fault(&result);
+    if (fault == NULL) fault = config_restore_id_fault(&result);
     return view_of_string(fault != NULL ? fault
                                         : config_check_topic(config_result_lookup, &result));
 }

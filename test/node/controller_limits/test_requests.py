@@ -144,6 +144,16 @@ def test_a_config_change_that_fits_no_batch_ends(controller):
     assert values_of(response, "ErrorCode") == [0, POLICY_VIOLATION]
 
 
+@pytest.mark.parametrize("blank", [" ", "\0\n"], ids=["space", "controls"])
+def test_a_blank_restore_id_is_refused(controller, blank):
+    """It would be described as empty, although it makes the topic read-only."""
+    controller.create("t")
+    resources = {"Resources": [{"ResourceType": TOPIC, "ResourceName": "t", "Configs": [{"Name": "dohle.restore.id", "Value": blank}]}]}
+    assert errors_of(controller.request("IncrementalAlterConfigs", 1, resources)) == {INVALID_CONFIG}
+    assert errors_of(controller.request("AlterConfigs", 2, resources)) == {INVALID_CONFIG}
+    assert errors_of(controller.request(*topic_calls.create("u", 1, {"dohle.restore.id": blank}))) == {INVALID_CONFIG}
+
+
 def acl(name):
     return {"ResourceType": 2, "ResourceName": name, "ResourcePatternType": 3, "Principal": "User:a", "Host": "*", "Operation": 3, "PermissionType": 3}
 
