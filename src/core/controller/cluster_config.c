@@ -257,8 +257,7 @@ static const char *config_schema_validation_fault(const struct config_result *re
     return NULL;
 }
 
-/* DescribeConfigs trims values, so a blank id would make the topic read-only without showing why.
- */
+/* DescribeConfigs trims values, so it would not show why a topic with a blank id is read-only. */
 static const char *config_restore_id_fault(const struct config_result *result)
 {
     for (uint32_t i = 0; i < result->count; i++) {
