@@ -50,6 +50,7 @@ struct quorum_fetcher {
     int64_t verified_ms;
     struct quorum_batch verifying; /* The Fetch in flight asks for it, unless `end` is 0. */
     int64_t fetched_ms;
+    int64_t ahead_ms;                   /* When to tell the voters this node's epoch; 0: never. */
     int64_t membership_ms;              /* When to compare the voter set with this node again. */
     struct quorum_snapshot_id snapshot; /* Being fetched, unless `end` is 0. */
     int64_t snapshot_position;

@@ -105,8 +105,10 @@ static const struct wire_message *plan_voter(struct quorum *q,
 {
     const struct quorum_voter *voter = &quorum_set(q)->voters[out->channel - QUORUM_CHANNEL_VOTER];
     const struct quorum_channel *channel = &q->channels[out->channel];
-    if (q->role == QUORUM_FOLLOWER || q->role == QUORUM_UNATTACHED || !address_to(q, voter, out))
+    bool passive = q->role == QUORUM_FOLLOWER || q->role == QUORUM_UNATTACHED;
+    if (passive && (q->fetcher.ahead_ms == 0 || !is_due(q, event, q->fetcher.ahead_ms)))
         return NULL;
+    if (!address_to(q, voter, out)) return NULL;
     if (q->role == QUORUM_LEADER) {
         const struct quorum_replica *replica = quorum_replica_of(q, voter);
         int64_t silent_ms =
@@ -124,8 +126,9 @@ static int16_t lowest_version(const struct quorum *q, const struct wire_message 
 {
     if (message == &wire_fetch_request) return FETCH_VERSION_MIN;
     if (message == &wire_add_raft_voter_request) return 1; /* AckWhenCommitted. */
-    if (q->role == QUORUM_PROSPECTIVE) return PRE_VOTE_VERSION;
-    return message == &wire_vote_request && q->kraft_version > 0 ? VOTER_KEY_VERSION : 0;
+    if (message != &wire_vote_request) return 0;
+    if (q->role != QUORUM_CANDIDATE) return PRE_VOTE_VERSION;
+    return q->kraft_version > 0 ? VOTER_KEY_VERSION : 0;
 }
 
 bool quorum_next_request(struct quorum *quorum,
@@ -237,7 +240,7 @@ static void build_vote(const struct quorum *q,
     partition->voter_directory_id = to->directory;
     partition->last_offset_epoch = event->log->last_epoch;
     partition->last_offset = event->log->end;
-    partition->pre_vote = q->role == QUORUM_PROSPECTIVE;
+    partition->pre_vote = q->role != QUORUM_CANDIDATE;
 }
 
 static void build_begin_epoch(const struct quorum *q,

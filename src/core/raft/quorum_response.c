@@ -202,6 +202,7 @@ static void on_fetch_channel(struct quorum *q,
     q->heard = (struct quorum_heard){q->leader_id, q->epoch, event->now_ms};
     fetcher->has_fetched = true;
     fetcher->fetched_ms = event->now_ms;
+    fetcher->ahead_ms = 0;
     q->timeout_ms = event->now_ms + q->config.fetch_timeout_ms;
     q->elections_deferred = 0;
     if (!fetcher->bypass) q->update_failed = false;
@@ -274,6 +275,18 @@ static bool only_claims_to_lead(const struct quorum *q, uint32_t channel, struct
            claim.epoch > q->epoch && claim.leader_id == set->voters[index].id;
 }
 
+/* A controller outside the voter set holds no election, and may have voted, so it cannot forget an
+ * epoch that is above the leader's. Its pre-votes make the voters pass that epoch. If its log is
+ * ahead too, the leader has another history, and is left alone. */
+static void note_lower_leader(struct quorum *q,
+                              const struct quorum_event *event,
+                              struct quorum_claim claim)
+{
+    if (q->is_voter && !quorum_is_voter(q) && q->fetcher.ahead_ms == 0 && claim.leader_id >= 0 &&
+        claim.epoch < q->epoch && claim.epoch >= event->log->last_epoch)
+        q->fetcher.ahead_ms = event->now_ms + q->config.fetch_timeout_ms;
+}
+
 /* Follow the response's leader and epoch. Returns its error, which is never 0 for another epoch. */
 static int16_t learn_from(struct quorum *q,
                           const struct quorum_event *event,
@@ -290,6 +303,7 @@ static int16_t learn_from(struct quorum *q,
     if (!q->is_voter && event->now_ms < q->refused.retry_ms &&
         quorum_is_refused(q, summary.claim.epoch, summary.claim.leader_id))
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
+    note_lower_leader(q, event, summary.claim);
     if (summary.claim.epoch < q->epoch || !quorum_response_epoch_plausible(q, summary.claim.epoch))
         return summary.error != KAFKA_NONE ? summary.error : KAFKA_UNKNOWN_LEADER_EPOCH;
     return quorum_learn(q, event, summary.claim) ? summary.error : KAFKA_INCONSISTENT_VOTER_SET;

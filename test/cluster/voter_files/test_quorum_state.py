@@ -80,11 +80,35 @@ def test_all_nodes_follow_after_the_highest_epoch_that_a_request_can_set():
         cluster.create_topic("u")
 
 
+def directory_id_of(node):
+    return base64.urlsafe_b64decode(re.search(r"^directory\.id=(.+)$", (node.directory / "meta.properties").read_text(), re.M)[1] + "==")
+
+
+@pytest.mark.parametrize("restart", [False, True])
+@pytest.mark.parametrize("api", ["Vote", "BeginQuorumEpoch"])
+def test_a_removed_voter_with_a_higher_epoch_follows_the_quorum_again(api, restart):
+    with Cluster(combined=["dohle"] * 3, dynamic=True) as cluster:
+        leader = cluster.start().active_controller()
+        removed = next(node for node in cluster.nodes if node is not leader)
+        removal = {"ClusterId": cluster.id, "VoterId": removed.id, "VoterDirectoryId": directory_id_of(removed)}
+        wait_for("the removal", lambda: leader.request("RemoveRaftVoter", 0, removal, controller=True)["ErrorCode"] == 0)
+        cluster.create_topic("t")
+        cluster.settle()
+        epoch = cluster.quorum()["LeaderEpoch"] + 50
+        assert (vote(removed, epoch) if api == "Vote" else ask_quorum(removed, api, 1, {"LeaderId": leader.id, "LeaderEpoch": epoch})["ErrorCode"]) == 0
+        if restart:
+            removed.kill()
+            removed.start()
+        wait_for("an election", lambda: (cluster.quorum() or {}).get("LeaderEpoch", 0) > epoch)
+        cluster.create_topic("u")
+        cluster.settle()
+        assert removed.id not in [voter["ReplicaId"] for voter in cluster.quorum()["CurrentVoters"]]
+
+
 def update_voter(cluster, leader, voter, port, directory_id=None):
-    stored = re.search(r"^directory\.id=(.+)$", (voter.directory / "meta.properties").read_text(), re.M)[1]
     return leader.request("UpdateRaftVoter", 0, {
         "ClusterId": cluster.id, "CurrentLeaderEpoch": cluster.quorum()["LeaderEpoch"], "VoterId": voter.id,
-        "VoterDirectoryId": directory_id or base64.urlsafe_b64decode(stored + "=="), "KRaftVersionFeature": {"MaxSupportedVersion": 1},
+        "VoterDirectoryId": directory_id or directory_id_of(voter), "KRaftVersionFeature": {"MaxSupportedVersion": 1},
         "Listeners": [{"Name": "CONTROLLER", "Host": "127.0.0.1", "Port": port}]})["ErrorCode"]
 
 

@@ -11,7 +11,7 @@ from messages import brief, decode_response, error_codes, request_bytes
 from registry_client import Registry
 from registry_player import login
 from secured import Secured
-from usual_values import BROKER, METADATA_TOPIC, TOPIC
+from usual_values import BROKER, TOPIC
 
 MEMORY_MAX_BYTES = 256 << 20
 SHORT_SEGMENTS = {"internal.segment.bytes": 200000, "segment.ms": 300, "file.delete.delay.ms": 0}
@@ -101,10 +101,6 @@ class Operator:
     def features(self):
         response = self.ask("ApiVersions", 3, {"ClientSoftwareName": "a", "ClientSoftwareVersion": "1"})
         return {feature["Name"]: feature["MaxVersionLevel"] for feature in response["FinalizedFeatures"]}
-
-    def voters(self):
-        response = self.ask("DescribeQuorum", 0, {"Topics": [{"TopicName": METADATA_TOPIC, "Partitions": [{"PartitionIndex": 0}]}]})
-        return {voter["ReplicaId"] for voter in response["Topics"][0]["Partitions"][0]["CurrentVoters"]}
 
     def create(self, name, configs, partitions=2):
         self.ask(*topic_calls.create(name, partitions, configs, replicas=len(self.cluster.nodes)), tolerated=(36,))

@@ -53,7 +53,6 @@ class Trial:
     def __init__(self, setup, seed):
         self.setup, self.rng, self.report = setup, random.Random(seed), Report()
         self.made_up_brokers = set()
-        self.all_are_voters = False
 
     def run(self, requests):
         with TrialCluster(self.setup.nodes, self.setup.shards, self.setup.dynamic) as self.cluster:
@@ -115,15 +114,12 @@ class Trial:
         self.registry_player = RegistryPlayer(cluster.registry_ports, self.rng, user, self.report, judge_text, [SUBJECT, "other"] * (role == RESTRICTED))
 
     def allows(self, api, request):
-        """False for what the role may do, but what would stop the bystander or a node for good."""
+        """False for what an administrator may do, but what would rightly stop the bystander for good."""
         if self.setup.role == RESTRICTED:
             return True
         self.world.has_quotas |= api == "AlterClientQuotas"
         if api == "BrokerRegistration" and request["BrokerId"] not in self.world.real_nodes:
             self.made_up_brokers.add(request["BrokerId"])
-        self.all_are_voters &= api != "RemoveRaftVoter"
-        if api in ("Vote", "BeginQuorumEpoch", "EndQuorumEpoch") and self.setup.dynamic and self.setup.nodes > 1 and not self.all_are_voters:
-            return False  # A removed voter that has stored a higher epoch cannot make the others follow.
         sender = {"UpdateRaftVoter": "VoterId", "AlterPartition": "BrokerId"}.get(api)
         senders = [request[sender]] if sender else [value for name in NODE_FIELDS for value in values_of(request, name)]
         return self.setup.role == IMPOSTOR or not set(senders) & set(self.world.real_nodes)
@@ -158,7 +154,6 @@ class Trial:
         try:
             self.operator.undo_cluster_changes(self.made_up_brokers)
             self.operator.prepare_topics(self.rng, self.kept)
-            self.all_are_voters = self.operator.voters() >= set(self.world.real_nodes)
             restart = self.rng.random() < 0.1
         except AssertionError as error:
             restart = True
