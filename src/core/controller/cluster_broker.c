@@ -13,6 +13,7 @@
  * FENCED is in the log (and so is "in controlled shutdown", which only a new incarnation clears);
  * SHUTTING_DOWN is soft: the offset that the others must have passed. The checks
  * and the records stand in Kafka's order. */
+#include "base/utf8_repair.h"
 #include "core/controller/change.h"
 
 #include "gen/broker_heartbeat_request.h"
@@ -197,7 +198,7 @@ static bool register_copy_endpoints(struct step *step,
     for (size_t i = 0; i < count; i++)
         record->end_points.items[i] = (struct register_broker_record_broker_endpoint){
             .name = in->listeners.items[i].name,
-            .host = in->listeners.items[i].host,
+            .host = utf8_repair(step->arena, in->listeners.items[i].host, WIRE_STRING_MAX),
             .port = in->listeners.items[i].port,
             .security_protocol = in->listeners.items[i].security_protocol,
         };
@@ -234,7 +235,7 @@ static int64_t register_add_record(struct cluster *cluster,
     if (record == NULL) return -1;
     record->broker_id = in->broker_id;
     record->incarnation_id = in->incarnation_id;
-    record->rack = in->rack;
+    record->rack = utf8_repair(step->arena, in->rack, WIRE_STRING_MAX);
     record->broker_epoch = kept != NULL ? kept->epoch : step->offset_next;
     record->fenced = kept != NULL ? kept->fenced : true;
     record->in_controlled_shutdown = kept != NULL && kept->in_controlled_shutdown;
@@ -242,7 +243,8 @@ static int64_t register_add_record(struct cluster *cluster,
         record->log_dirs.items = in->log_dirs.items;
         record->log_dirs.count = in->log_dirs.count;
     }
-    if (!register_copy_endpoints(step, in, record) || !register_copy_features(step, in, record))
+    if (!register_copy_endpoints(step, in, record) || !register_copy_features(step, in, record) ||
+        step->arena->failed)
         return -1;
     return record->broker_epoch;
 }

@@ -169,3 +169,19 @@ def test_the_filters_of_a_request_cost_a_bounded_amount(controller, names, opera
 def test_a_forwarded_error_that_quotes_a_long_name_arrives():
     with Cluster(controllers=["dohle"], brokers=["dohle"]) as cluster:
         assert errors_of(cluster.start().request(*topic_calls.create("t", configs={"n" * 32767: 1}))) == {INVALID_CONFIG}
+
+
+class Latin1(str):
+    def encode(self):
+        return super().encode("latin-1")
+
+
+def test_clients_get_a_broker_s_host_and_rack_as_valid_text():
+    """Many clients reject a whole Metadata response for one string that is not UTF-8."""
+    with Cluster(controllers=["dohle"], brokers=["dohle"], settings={"broker.session.timeout.ms": 600000}) as cluster:
+        controller = Controller(cluster.start())
+        listener = {"Name": cluster.protocol, "Host": Latin1("\xff.invalid"), "Port": cluster[1].port}
+        assert (controller.register(4, Listeners=[listener], Rack=Latin1("z\xfcrich")), controller.heartbeat(4)) == (0, 0)
+        cluster.settle()
+        brokers = cluster[1].request("Metadata", 12, {"Topics": []})["Brokers"]
+        assert [(broker["Host"], broker["Rack"]) for broker in brokers if broker["NodeId"] == 4] == [("\ufffd.invalid", "z\ufffdrich")]
