@@ -16,6 +16,7 @@
 #include "log/format/disk.h"
 #include "log/format/meta_properties.h"
 #include "log/log_manager.h"
+#include "log/shard/shard.h"
 #include "record/batch_build.h"
 #include "record/control.h"
 #include "sys/memory.h"
@@ -33,6 +34,9 @@ struct rig {
     char other[32];     /* A second directory, for moves. */
     struct uuid ids[2]; /* Of the two. */
     char said[4096];    /* What the manager said, line by line. */
+    /* How long a turn waits for a job on a real disk. Tests limit their loops by counting turns,
+     * and a slow machine must not use them up. */
+    int64_t job_wait_ms;
 };
 
 static inline void rig_say(void *context, const char *text)
@@ -89,6 +93,7 @@ static inline int rig_open(void **state)
     memory_init(&rig->mem, 0);
     rig->io = posix_new(&rig->mem);
     assert_non_null(rig->io);
+    rig->job_wait_ms = 1000;
     (void)snprintf(rig->dir, sizeof(rig->dir), "/tmp/dohle-log-XXXXXX");
     assert_non_null(mkdtemp(rig->dir));
     struct log_meta meta = {.cluster_id = "MkU3OEVBNTcwNTJENDM2Qk", .node_id = 1, .version = 1};
@@ -106,7 +111,8 @@ static inline int rig_open(void **state)
 static inline void rig_turn(struct rig *rig)
 {
     int64_t until = logs_turn(rig->logs);
-    io_turn(rig->io, MIN(until, io_now_ms(rig->io) + 20));
+    int64_t wait_ms = rig->logs->in_flight > 0 ? MAX(rig->job_wait_ms, 20) : 20;
+    io_turn(rig->io, MIN(until, io_now_ms(rig->io) + wait_ms));
 }
 
 /* Until nothing is in flight. */
