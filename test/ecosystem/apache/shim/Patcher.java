@@ -263,6 +263,12 @@ public final class Patcher {
         });
     }
 
+    /** The tests wait until a broker describes its new cordoned.log.dirs, but the controller learns of it only from the next heartbeat. */
+    private void awaitCordonsAtController() throws NotFoundException, CannotCompileException {
+        method("org.apache.kafka.server.CordonedLogDirsIntegrationTest", "setCordonedLogDirs")
+            .insertAfter("shim.Servers.awaitCordons(this.clusterInstance, Integer.parseInt($3.name()), $2);");
+    }
+
     private void keepLogDirectories() throws NotFoundException, CannotCompileException {
         method("org.apache.kafka.common.utils.Utils", "delete", 1).insertBefore("shim.NodeFiles.beforeDelete($1);");
     }
@@ -322,6 +328,7 @@ public final class Patcher {
         patcher.closeRaceInAdminClose();
         patcher.pollAfterShareAssignment();
         patcher.heartbeatWithinRebalanceTimeout();
+        patcher.awaitCordonsAtController();
         patcher.allowDeferredAssertions();
         patcher.restoreMovedHelper();
         for (String jar : List.of(arguments).subList(1, arguments.length)) {

@@ -13,7 +13,10 @@ import kafka.server.ControllerServer;
 import kafka.server.KafkaConfig;
 import kafka.server.SharedServer;
 import org.apache.kafka.common.config.ConfigResource;
+import org.apache.kafka.common.test.ClusterInstance;
 import org.apache.kafka.metadata.BrokerState;
+import org.apache.kafka.metadata.KRaftMetadataCache;
+import org.apache.kafka.test.TestUtils;
 import scala.Option;
 
 /**
@@ -90,6 +93,16 @@ public final class Servers {
             dynamic.updateDefaultConfig(defaults, false);
             dynamic.updateBrokerConfig(binding.node.id, own, false);
         }
+    }
+
+    /** Waits until the broker's registration has as many cordoned log directories as `logDirs` selects. */
+    public static void awaitCordons(ClusterInstance cluster, int brokerId, List<String> logDirs) throws InterruptedException {
+        TestUtils.waitForCondition(() -> {
+            var cache = (KRaftMetadataCache) cluster.brokers().get(brokerId).metadataCache();
+            var registration = cache.currentImage().cluster().broker(brokerId);
+            var cordoned = registration.cordonedDirectories();
+            return (cordoned == null ? 0 : cordoned.size()) == (logDirs.contains("*") ? registration.directories() : logDirs).size();
+        }, TestContext.WAIT_MS, "The controller has not registered the cordoned log directories " + logDirs);
     }
 
     /** The body of every replaced method; `type` is its return type. */
