@@ -21,6 +21,8 @@
 /* A job may run a decompressor or sort a directory; sanitizers widen every frame. */
 #define POSIX_LANE_STACK_BYTES (1024 * 1024)
 
+#define CLOCK_ATTEMPTS 3
+
 static struct posix *posix_of(struct io *io)
 {
     return container_of(io, struct posix, io);
@@ -36,14 +38,19 @@ int64_t posix_monotonic_us(void)
 /* The two clocks' milliseconds do not begin together: read apart, their distance would flicker by
  * one and with it every wall time that is reckoned from a monotonic one. So the distance is kept
  * until it is wrong by more, or would lead; nor is it taken from readings between which this thread
- * did not run. */
+ * did not run. It is rounded down from microseconds, so that it does not have to settle. */
 static void posix_clocks(struct posix *p)
 {
     p->now_ms = clock_now_us() / 1000;
     int64_t behind_ms = clock_us(CLOCK_REALTIME) / 1000 - p->now_ms - p->wall_ahead_ms;
     if (behind_ms == 0 || behind_ms == 1) return;
-    bool together = clock_now_us() / 1000 == p->now_ms;
-    if (together || p->wall_ahead_ms == 0) p->wall_ahead_ms += behind_ms;
+    for (uint32_t i = 0; i < CLOCK_ATTEMPTS; i++) {
+        int64_t before_us = clock_now_us(), wall_us = clock_us(CLOCK_REALTIME);
+        int64_t least_ms = (wall_us - clock_now_us()) / 1000;
+        bool together = (wall_us - before_us) / 1000 == least_ms;
+        if (together || p->wall_ahead_ms == 0) p->wall_ahead_ms = least_ms;
+        if (together) return;
+    }
 }
 
 static int64_t posix_now_ms(struct io *io)

@@ -105,7 +105,23 @@ static void test_clocks_in_step(void **state)
         steps += i > 0 && ahead_ms != kept_ms;
         kept_ms = ahead_ms;
     }
-    assert_in_range(steps, 0, 2); /* One to settle, one for a clock that is being set right. */
+    assert_in_range(steps, 0, 1); /* For a clock that is being set right. */
+}
+
+/* The first reading may fall in any part of a millisecond. */
+static void test_clocks_start_in_step(void **state)
+{
+    struct rig *rig = *state;
+    int steps = 0;
+    for (int64_t i = 0, kept_ms = 0; i < 300; i++) {
+        usleep((useconds_t)(i * 37 % 600));
+        struct io *io = posix_new(io_mem(rig->io));
+        int64_t ahead_ms = io_wall_ms(io) - io_now_ms(io);
+        io_free(io);
+        steps += i > 0 && ahead_ms != kept_ms;
+        kept_ms = ahead_ms;
+    }
+    assert_in_range(steps, 0, 1);
 }
 
 /* Bytes that left the page cache are not waited for by the shard; the lane brings them. */
@@ -664,6 +680,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_no_wake_is_lost, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_free_waits, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_clocks_in_step, rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(test_clocks_start_in_step, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_no_descriptors, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_peer_gone, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_refused, rig_open, rig_close),
