@@ -202,15 +202,16 @@ enum io_compute_lane {
     IO_COMPUTE_LANES
 };
 
-/* As io_job, for CPU-bound work that must not queue with disk work. Each lane is one thread. SHORT
+/* As io_job, for CPU-bound work that must not queue with disk work. A lane is one thread. SHORT
  * has the shard's priority and is for jobs that limit their own cost; LONG runs at background
  * priority. MESSAGE has the shard's priority and decodes, encodes and frees large messages. AUTH
  * runs the cryptography of TLS and SASL handshakes. NETWORK is for library calls that block on
  * another server, with a timeout. METADATA and COMMIT are for disk work that the quorum waits for:
  * the jobs of the metadata log, and the directory syncs of commits. READ only fills the page cache,
- * so that no append waits behind a cold read. REMOTE decrypts and decompresses what was downloaded
- * from tiered storage. JOURNAL writes and syncs the journal, and CHECKPOINT syncs the segments that
- * it covers. Each disk has its own COMMIT, READ, JOURNAL and CHECKPOINT. */
+ * so that no append waits behind a cold read. It has several threads, and keeps no order. REMOTE
+ * decrypts and decompresses what was downloaded from tiered storage. JOURNAL writes and syncs the
+ * journal, and CHECKPOINT syncs the segments that it covers. Each disk has its own COMMIT, READ,
+ * JOURNAL and CHECKPOINT. */
 void io_compute(struct io *io,
                 struct io_op *op,
                 enum io_compute_lane lane,

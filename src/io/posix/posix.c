@@ -2,7 +2,7 @@
  *
  * Writes are made by the shard itself, when it asks for them or at the start of a turn, in the
  * order of submission: into the page cache they do not block. Reads are tried without waiting and
- * go to the read lane when the page cache has not got them. *Make durable* goes to the sync lane,
+ * go to a read lane when the page cache has not got them. *Make durable* goes to the sync lane,
  * jobs to the work lane; each disk has its own. While a sync stalls, writes to that disk get a lane
  * too. Lanes hand back through a locked list and wake the poller. */
 #include "io/posix/posix_inside.h"
@@ -158,6 +158,7 @@ static void lane_run(struct lane *lane, struct io_op *op)
     }
     op->took_us = MAX(clock_now_us() - began_us, 1);
     atomic_store_explicit(&lane->began_us, 0, memory_order_relaxed);
+    lane->pending--;
     posix_finish(p, op);
 }
 
@@ -183,6 +184,7 @@ bool posix_thread(pthread_t *thread, void *(*run)(void *), void *argument)
 
 void posix_lane_push(struct lane *lane, struct io_op *op)
 {
+    lane->pending++;
     pthread_mutex_lock(&lane->lock);
     list_append(&lane->queue, &op->link);
     pthread_mutex_unlock(&lane->lock);
@@ -249,6 +251,15 @@ static bool disk_stalls(const struct posix *p, uint8_t index)
     return false;
 }
 
+/* The first of the least busy, so that a thread starts only while all others are in use. */
+static struct lane *read_lane(struct posix_disk *disk)
+{
+    struct lane *best = &disk->lanes[POSIX_LANE_READ];
+    for (uint32_t i = POSIX_LANE_READ + 1; i < POSIX_DISK_LANES; i++)
+        if (disk->lanes[i].pending < best->pending) best = &disk->lanes[i];
+    return best;
+}
+
 static struct lane *job_lane(struct posix *p, const struct io_op *op)
 {
     switch (op->job.lane) {
@@ -256,7 +267,7 @@ static struct lane *job_lane(struct posix *p, const struct io_op *op)
     case IO_COMPUTE_COMMIT: return &disk_of(p, op)->lanes[POSIX_LANE_COMMIT];
     case IO_COMPUTE_JOURNAL: return &disk_of(p, op)->lanes[POSIX_LANE_JOURNAL];
     case IO_COMPUTE_CHECKPOINT: return &disk_of(p, op)->lanes[POSIX_LANE_CHECKPOINT];
-    case IO_COMPUTE_READ: return &disk_of(p, op)->lanes[POSIX_LANE_READ];
+    case IO_COMPUTE_READ: return read_lane(disk_of(p, op));
     default: return &p->compute[op->job.lane];
     }
 }
@@ -354,7 +365,7 @@ static void hand_over(struct posix *p, struct io_op *op)
                                          : posix_readv_cached(op->rw.file, op->rw.iov,
                                                               op->rw.iov_count, op->rw.offset);
         if (op->result == -EAGAIN)
-            posix_lane_push(&disk_of(p, op)->lanes[POSIX_LANE_READ], op);
+            posix_lane_push(read_lane(disk_of(p, op)), op);
         else
             list_append(&p->done, &op->link);
         break;

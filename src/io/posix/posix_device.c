@@ -48,6 +48,15 @@ void posix_limit_reads(struct io_file *file, struct io_device *device)
     platform_disable_readahead(file->fd);
 }
 
+#define SEQUENTIAL_BYTES (UINT64_C(256) * 1024)
+
+/* A reader that has not come through the preceding bytes has made a seek, and may make another. */
+static bool is_sequential(const struct io_file *file, uint64_t offset)
+{
+    size_t size = (size_t)MIN(offset, SEQUENTIAL_BYTES);
+    return size == 0 || platform_resident_bytes(file->fd, offset - size, size) == size;
+}
+
 /* A share has two windows, so that the device reads one while the other is copied. */
 int64_t posix_read_limited(struct io_file *file, void *out, size_t size, uint64_t offset)
 {
@@ -58,8 +67,10 @@ int64_t posix_read_limited(struct io_file *file, void *out, size_t size, uint64_
         size_t left = window - (offset + done) % window;
         const struct iovec part = {(uint8_t *)out + done, MIN(left, size - done)};
         io_device_begin(device);
-        platform_start_read(file->fd, offset + done, left);
-        platform_start_read(file->fd, offset + done + left, window);
+        if (is_sequential(file, offset + done)) {
+            platform_start_read(file->fd, offset + done, left);
+            platform_start_read(file->fd, offset + done + left, window);
+        }
         int64_t got = posix_readv(file->fd, &part, 1, offset + done);
         io_device_end(device);
         if (got < 0) return got;

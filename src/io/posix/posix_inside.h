@@ -32,6 +32,9 @@
 /* Neighbouring writes to one file that are made by one call. */
 #define POSIX_WRITES_PER_CALL 64u
 
+/* Reads that a shard has in progress on one disk. A cloud disk needs several at a time. */
+#define POSIX_READ_LANES 8
+
 /* Devices are hashed into this many slots; a prime. */
 #define POSIX_DEVICE_SLOTS 61u
 
@@ -47,6 +50,7 @@ struct lane {
     bool started, stop;
     bool background;          /* Runs at low priority. */
     _Atomic int64_t began_us; /* Of the operation that it runs; 0: none. */
+    _Atomic uint32_t pending; /* Operations that it has queued or runs. */
     int64_t sync_us;          /* Its thread's; see posix_durable(). */
 };
 
@@ -56,9 +60,9 @@ enum posix_disk_lane {
     POSIX_LANE_COMMIT,
     POSIX_LANE_JOURNAL,
     POSIX_LANE_CHECKPOINT,
-    POSIX_LANE_READ,
     POSIX_LANE_WRITE, /* Only while the disk stalls. */
-    POSIX_DISK_LANES
+    POSIX_LANE_READ,  /* The first of POSIX_READ_LANES. */
+    POSIX_DISK_LANES = POSIX_LANE_READ + POSIX_READ_LANES
 };
 
 struct posix_disk {

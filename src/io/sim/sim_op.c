@@ -137,7 +137,7 @@ void sim_submit(struct io *io, struct io_op *op)
         struct sim_inode *inode = op->rw.file->inode;
         at_us = MAX(at_us, inode->last_write_us + 1);
         inode->last_write_us = at_us;
-    } else if (op->kind == IO_JOB) {
+    } else if (op->kind == IO_JOB && op->job.lane != IO_COMPUTE_READ) {
         at_us = MAX(at_us, shard->lane_us[op->disk][op->job.lane] + 1);
         shard->lane_us[op->disk][op->job.lane] = at_us;
     }

@@ -11,6 +11,7 @@
 #include "record/batch.h"
 
 #define SCAN_WINDOW_LARGE (256u * 1024u)
+#define SCAN_WINDOW_SEEK  (32U * 1024U) /* An index entry leads to within a batch or two. */
 
 /* log_read() does no I/O for a read this close to the end of the log, so it cannot notice damage.
  * Its caller must check the bytes, with scan_intact_bytes() or a verified scan. */

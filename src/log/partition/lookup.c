@@ -95,7 +95,8 @@ static int64_t lookup_run(struct io *io, void *argument)
 {
     struct lookup *lookup = container_of(argument, struct lookup, job);
     struct scan scan;
-    scan_begin(&scan, io, &lookup->job.memory.mem, SCAN_WINDOW_LARGE);
+    scan_begin(&scan, io, &lookup->job.memory.mem,
+               lookup->load ? SCAN_WINDOW_LARGE : SCAN_WINDOW_SEEK);
     int error = lookup->load ? index_loader_run(&lookup->index, &scan) : 0;
     if (error == 0) {
         uint32_t from = MAX(lookup_floor(lookup), lookup->intact.at_bytes);
