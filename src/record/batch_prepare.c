@@ -72,6 +72,9 @@ static void prepare_batch(struct compress_work *work,
     if (!compress_work_spend(work, records.size / BYTES_PER_UNIT + count * RECORD_UNITS)) return;
     validate(work, rules, records, verdict);
     if (verdict->fault != RECORD_OK || !verdict->rebuild) return;
+    /* A worker would repeat whatever is compressed before the budget ends. */
+    struct compress_options options = {.codec = verdict->codec, .level = verdict->level};
+    if (!compress_work_affords(work, options, verdict->size_bytes)) return;
     sink_init(&sink, work->mem, rules->message_bytes_max);
     verdict->fault =
         batch_recompress(work, verdict, view_of(records.data, verdict->size_bytes), &sink);

@@ -282,6 +282,17 @@ static uint64_t byte_units(const struct compress_options *options)
     }
 }
 
+bool compress_work_affords(struct compress_work *work,
+                           struct compress_options options,
+                           uint64_t bytes)
+{
+    if (options.level == COMPRESS_LEVEL_DEFAULT)
+        options.level = codecs[options.codec].level_default;
+    if (start_units(&options) + bytes * byte_units(&options) > work->budget)
+        work->over_budget = true;
+    return !work->over_budget;
+}
+
 void compress_begin(struct compress *stream,
                     struct compress_work *work,
                     struct sink *out,

@@ -156,6 +156,11 @@ struct compress {
     bool failed; /* Memory, or the sink's fault. */
 };
 
+/* Whether the budget covers a stream of `bytes`. If not, it counts as exceeded from now on. */
+MUST_USE bool compress_work_affords(struct compress_work *work,
+                                    struct compress_options options,
+                                    uint64_t bytes);
+
 /* Start a stream that is appended to `out`. The level must be legal (assert). Takes the work's
  * writing side. */
 void compress_begin(struct compress *stream,
