@@ -182,11 +182,11 @@
  * the heap shrinks and grows again in every turn, at a tenth of a small request's cost. */
 #define NET_SPARE_CHUNKS 256u
 
-/* Produce requests, or Heartbeats, that one connection may have in flight at any size: five times
- * the Java client's max.in.flight.requests.per.connection. */
+/* Requests that one connection may have in flight at any size: five times the Java client's
+ * max.in.flight.requests.per.connection. */
 #define NET_PIPELINE_MIN 25u
 
-/* Further Produce requests start within these limits (net/request/pipeline.c). They cover a
+/* Further requests start within these limits (net/request/pipeline.c). They cover a
  * commit of a second with one request for each of some thousand partitions. With a quota on request
  * time, the requests in flight are no larger together than one request of a client with default
  * settings. */

@@ -104,8 +104,10 @@ struct request {
     bool errors_counted;       /* request_error was called. */
     bool yielded;              /* At least once. */
     bool offloaded;            /* A worker thread is using it. */
+    bool applied;              /* See request_applied(). */
     uint8_t deep_slot;         /* A hash of the first of its `deep_parts` (pipeline.c). */
     uint32_t deep_parts;       /* Its partitions, if it is beyond NET_PIPELINE_MIN; else 0. */
+    uint32_t later_parts;      /* The calls of request_applied() that precede its last one. */
     uint32_t waiting_bytes;    /* Its part of requests.waiting_bytes. */
     uint64_t pipelined_bytes;  /* The frames before it, since its connection was last idle. */
     struct buf *principal_buf; /* Holds the views of `principal`, or NULL. */
@@ -153,9 +155,13 @@ void request_rest(struct request *request);
 /* Park the request and call `resume` with a new budget (slice.h) after other clients were served.
  * `resume` is called even if the connection has closed, at the latest inside shard_disconnect(),
  * unless the request is ended first: a read-only handler sets `gone = request_finish` to stop
- * early. Works for subrequests too. Later Produce or Heartbeat requests of the same connection can
- * start meanwhile. Each `resume` must make progress: do not poll with it. */
+ * early. Works for subrequests too. If the API is pipelined, later requests of the same connection
+ * can start meanwhile. Each `resume` must make progress: do not poll with it. */
 void request_yield(struct request *request, void (*resume)(struct request *request));
+
+/* The same for a request that has only waited. One that has yielded counts as large, so
+ * request_reply_owned() would encode its response on a worker thread. */
+void request_wake(struct request *request, void (*resume)(struct request *request));
 
 /* request_yield() if the slice is exhausted. True: it has yielded and the caller must return. */
 MUST_USE bool request_yield_if_due(struct request *request,
@@ -169,6 +175,19 @@ void request_allow_frame_release(struct request *request, uint32_t partition_cou
 /* The handler reads the frame no more, but its response may take long. Works for subrequests too.
  * No effect unless the frame is RELEASABLE. */
 void request_release_frame(struct request *request);
+
+/* The request has made all its changes, and only waits until they are committed. The connection's
+ * next request may start now, if it has the same API or both are for a coordinator, and so shares
+ * the sync. Without this call, it starts after the response. Works for subrequests too. No effect
+ * if the request is `exclusive` or throttled. */
+void request_applied(struct request *request);
+
+/* The request has one more part, so it is applied only after one more call of request_applied().
+ * Subrequests are counted without this. */
+static inline void request_add_part(struct request *request)
+{
+    request->later_parts++;
+}
 
 /* End without a response. */
 void request_finish(struct request *request);

@@ -29,9 +29,14 @@ enum net_api_flag {
      * first field must be the group id. */
     NET_API_RENEWS_SESSION = 2,
     NET_API_PIPELINED = 4, /* May start while earlier ones of the same API are in progress. */
-    NET_API_PIPELINED_WITHOUT_QUOTAS = 8, /* The same, while no quota is configured. */
-    NET_API_BEFORE_AUTHENTICATION = 16,   /* Allowed before SASL authentication has completed. */
-    NET_API_AUDITED = 128,                /* hooks.audit is called. */
+    /* The handler applies it at once. So, while no quota is configured, it need not wait for
+     * request_applied() of earlier ones of the same API, which may be on another shard. */
+    NET_API_PIPELINED_WITHOUT_QUOTAS = 8,
+    NET_API_BEFORE_AUTHENTICATION = 16, /* Allowed before SASL authentication has completed. */
+    /* May start behind applied requests of any API with this flag. A coordinator decides by its
+     * latest state, and defers the response until that is committed. */
+    NET_API_FOR_COORDINATOR = 32,
+    NET_API_AUDITED = 128, /* hooks.audit is called. */
 };
 
 /* An API that is served. Any other is not advertised, and closes the connection. */

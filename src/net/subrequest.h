@@ -49,6 +49,8 @@ struct subrequest {
     struct letter transfer;
     struct letter signal_transfer;
     struct letter frame_transfer;         /* Tells the origin of request_release_frame(). */
+    struct letter applied_transfer;       /* The same for request_applied(), */
+    size_t applied_bytes;                 /* with the size of its arena. */
     struct request_attachment attachment; /* After subrequest_keep(). */
     uint32_t ranges_lent;                 /* To the parent, and not sent yet. */
     size_t counted_bytes;                 /* Its part of the parent's `subrequest_bytes`. */

@@ -78,6 +78,7 @@ void handle_incremental_alter_configs(struct shard *shard, struct request *reque
         request_close(request, "out of memory while forwarding to the controller");
         return;
     }
+    request->exclusive = true; /* The loggers are changed after the controller has responded. */
     *others = *in;
     others->resources.items = items;
     others->resources.count = 0;

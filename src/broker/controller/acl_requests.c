@@ -21,6 +21,12 @@ static bool accepted(bool known, struct request *request)
     return false;
 }
 
+/* The cluster's ACLs authorize the connection's next change of ACLs, once they are committed. */
+static void note_resource(struct request *request, int8_t resource_type)
+{
+    if (resource_type == AUTH_CLUSTER || resource_type == ACL_ANY) request->exclusive = true;
+}
+
 struct description {
     struct acl_selection selection;
     struct describe_acls_response out;
@@ -66,8 +72,10 @@ void handle_delete_acls(struct shard *shard, struct request *request)
 {
     const struct delete_acls_request *in = request->message;
     bool known = true;
-    for (int32_t i = 0; known && i < in->filters.count; i++)
+    for (int32_t i = 0; known && i < in->filters.count; i++) {
         known = FILTER_KNOWN(&in->filters.items[i]);
+        note_resource(request, in->filters.items[i].resource_type_filter);
+    }
     if (accepted(known, request)) handle_forwarded(shard, request);
 }
 
@@ -79,6 +87,7 @@ void handle_create_acls(struct shard *shard, struct request *request)
         const struct create_acls_request_acl_creation *acl = &in->creations.items[i];
         known = acl->resource_type != 0 && acl->resource_pattern_type != 0 && acl->operation != 0 &&
                 acl->permission_type != 0;
+        note_resource(request, acl->resource_type);
     }
     if (accepted(known, request)) handle_forwarded(shard, request);
 }

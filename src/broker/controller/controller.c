@@ -64,6 +64,7 @@ static void call_wait(struct controller *c, struct controller_call *call)
 {
     call->wait_offset = controller_log_end(c);
     list_append(&c->waits, &call->link);
+    if (call->applies) request_applied(call->client);
 }
 
 static bool call_allows(void *context, int8_t operation, int8_t type, struct view name)

@@ -36,6 +36,7 @@ struct controller_call {
     struct request *client; /* On whose behalf, for authorization and quotas; NULL: our own. */
     bool forwarded;         /* A broker has taken it from its client and passed it on. */
     bool use_reserve;       /* May use the space reserved for a full disk, whatever its API. */
+    bool applies;           /* `client` is applied (request_applied) once the call is decided. */
     int32_t timeout_ms;     /* For reaching the controller of another node; 0: 60 s. */
     /* Without `client`: another node authorizes and charges this principal and client id instead
      * of the broker. May be NULL. */

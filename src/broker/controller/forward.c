@@ -64,6 +64,7 @@ void controller_forward(struct request *request,
         .arrived_ms = request->arrived_ms,
         .client = request,
         .forwarded = request->listener->kind == WIRE_BROKER,
+        .applies = true,
         .done = forwarded_done,
     };
     if (validates_configs(request) &&

@@ -213,6 +213,8 @@ struct coordinator_hold {
     uint64_t barrier;        /* Of coordinator_confirm(), */
     enum kafka_error result; /* and its argument. */
     void (*done)(struct coordinator_hold *hold, enum kafka_error error);
+    /* If set, gets request_applied() when the hold begins: `done` changes no more state. */
+    struct request *applies;
 };
 void coordinator_hold(struct coordinator_part *part, struct coordinator_hold *hold);
 

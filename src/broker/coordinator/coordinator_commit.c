@@ -54,6 +54,7 @@ static void hold_begin(struct coordinator_part *part,
 {
     struct node *node = part->node;
     list_init(&hold->link);
+    if (hold->applies != NULL) request_applied(hold->applies);
     if (part->state != PART_ACTIVE) {
         hold_end(hold, KAFKA_NOT_COORDINATOR);
         return;

@@ -68,6 +68,7 @@ static void gather_some(struct request *request)
         if (gather->fill(gather, gather->next)) gather->next++;
         slice_spend(request->shard, 1 + (request->arena.used_bytes - bytes_before) / 256);
     }
+    if (request->api->key == API_DELETE_GROUPS) request_applied(request);
     gather_less(gather);
 }
 
@@ -594,6 +595,7 @@ static bool delete_step(struct request *request, struct gather_part *item)
         error == KAFKA_NONE ? group_share_deletion(part, out->group_id, &error) : NULL;
     if (change != NULL) {
         item->gather->pending++;
+        request->exclusive = true; /* The group is deleted after its share state. */
         change->done = share_state_deleted;
         change->context = item;
         group_share_start(change, KAFKA_NONE);

@@ -222,6 +222,7 @@ void handle_offset_commit(struct shard *shard, struct request *request)
     }
     commit->request = request;
     commit->hold.done = commit_done;
+    commit->hold.applies = request;
     if (!commit_answers(commit, &left)) {
         no_memory(request);
         return;
@@ -681,6 +682,7 @@ void handle_offset_delete(struct shard *shard, struct request *request)
     }
     deleting->request = request;
     deleting->hold.done = deleting_done;
+    deleting->hold.applies = request;
     deleting->response->topics.items =
         broker_array(request, count, sizeof(*deleting->response->topics.items));
     deleting->response->topics.count = (int32_t)count;

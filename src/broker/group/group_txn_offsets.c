@@ -206,6 +206,7 @@ void handle_txn_offset_commit(struct shard *shard, struct request *request)
     request->gone = NULL;
     commit->verification.request = request;
     commit->hold.done = finish;
+    commit->hold.applies = request;
     commit->accepted = broker_array(request, count, sizeof(*commit->accepted));
     commit->response.topics.items =
         broker_array(request, (size_t)in->topics.count, sizeof(topic_result));

@@ -211,6 +211,7 @@ static struct simple_call *simple_new(struct request *request)
     }
     call->request = request;
     call->hold.done = simple_done;
+    call->hold.applies = request;
     return call;
 }
 

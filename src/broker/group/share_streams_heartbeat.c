@@ -47,6 +47,7 @@ static struct heartbeat_call *call_new(struct request *request, const struct eng
     }
     call->request = request;
     call->hold.done = respond;
+    call->hold.applies = request;
     call->heartbeat = (struct engine_heartbeat){
         .type = type,
         .request = request->message,

@@ -34,7 +34,7 @@ static void schedule(struct replica_request *owner)
 {
     if (owner->scheduled) return;
     owner->scheduled = true;
-    request_yield(owner->request, run);
+    request_wake(owner->request, run);
 }
 
 static void item_move(struct replica_item *item, struct list *to)
@@ -178,6 +178,13 @@ static void finish(struct replica_request *owner)
         request_reply_owned(owner->request, owner->response);
 }
 
+static bool all_applied(const struct replica_request *owner)
+{
+    list_foreach (link, &owner->waiting)
+        if (!container_of(link, struct replica_item, link)->applied) return false;
+    return owner->job_count == 0;
+}
+
 static void run(struct request *request)
 {
     struct replica_request *owner = request->parked;
@@ -185,14 +192,17 @@ static void run(struct request *request)
     while (!owner->gone && !request->arena.failed && run_one(owner)) {
         slice_spend(request->shard, ITEM_UNITS);
         if (!slice_exhausted(request->shard)) continue;
+        request->yielded = true;
         schedule(owner);
         return;
     }
     if (owner->gone || request->arena.failed ||
-        (owner->job_count == 0 && list_empty(&owner->waiting)))
+        (owner->job_count == 0 && list_empty(&owner->waiting))) {
         finish(owner);
-    else if (!list_empty(&owner->waiting))
+    } else if (!list_empty(&owner->waiting)) {
         shard_timer_set(request->shard, &owner->timeout, owner->deadline_ms);
+        if (all_applied(owner)) request_applied(request);
+    }
 }
 
 static void expired(struct shard *shard, struct shard_timer *timer)

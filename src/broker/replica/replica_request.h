@@ -20,6 +20,7 @@ struct replica_item {
     struct replica_wait wait; /* wait.replica is open during `step`. */
     struct request *request;
     bool needs_sync;  /* Set by `locate`: the high watermark must cover acknowledged records. */
+    bool applied;     /* Set by `step`: it only waits for a commit (request_applied). */
     uint64_t barrier; /* Of replica_item_confirm(); 0: none has begun. */
     /* Private. */
     struct replica_request *owner;

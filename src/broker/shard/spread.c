@@ -114,6 +114,7 @@ void spread_send(struct spread *spread)
     assert(spread->out > 0);
     for (uint32_t i = 0; i < count; i++)
         if (spread->subrequests[i] != NULL) subrequest_send(spread->subrequests[i]);
+    request_applied(spread->request); /* Its own part. */
 }
 
 void spread_refuse(struct spread *spread, struct request *request)

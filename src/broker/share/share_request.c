@@ -122,6 +122,9 @@ static void run_phases(struct share_work *work, uint64_t shards)
             uint32_t index = (home->index + i) % home->count;
             if (shards >> index & 1) visit_shard(work, index);
         }
+        /* Nothing follows the acknowledgements, unless the session is closed then. */
+        if (work->request->api->key == API_SHARE_ACKNOWLEDGE && work->in->share_session_epoch != -1)
+            request_applied(work->request);
         if (--work->pending > 0) return;
     }
     if (work->in->share_session_epoch == -1) share_session_close(work);

@@ -110,6 +110,8 @@ static void run(struct operation *operation)
                                                  : KAFKA_COORDINATOR_NOT_AVAILABLE;
         if (error == KAFKA_NONE && step.record_count > 0) note_change(operation, part, &step);
     }
+    if (request == operation->client) request_add_part(request);
+    operation->hold.applies = request;
     if (error != KAFKA_NONE)
         committed(&operation->hold, error);
     else if (needs_barrier(operation, &step))
@@ -183,6 +185,7 @@ static void start_some(struct request *request)
         if (request_yield_if_due(request, start_some)) return;
         start_next(request);
     }
+    if (all->operation != SHARE_READ && all->operation != SHARE_SUMMARY) request_applied(request);
     release(request);
 }
 

@@ -201,5 +201,8 @@ void share_visit_start(struct share_visit *visit)
     }
     for (uint32_t at = 0; (item = next_item(visit, &at)) != NULL;)
         if (item->acks.count > 0) item->out.acknowledge_error_code = acknowledge(visit, item);
-    if (visit->pending == 0) finish(visit);
+    if (visit->pending == 0)
+        finish(visit);
+    else if (visit->request->subrequest != NULL)
+        request_applied(visit->request);
 }

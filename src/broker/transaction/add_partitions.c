@@ -136,6 +136,7 @@ static void start_one(struct request *request,
     addition->partitions.keys = broker_array(request, count, sizeof(struct view));
     addition->operation = (struct transaction_operation){
         .request = request,
+        .hold.applies = request,
         .in.id = in->transactional_id,
         .in.producer.id = in->producer_id,
         .in.producer.epoch = in->producer_epoch,
@@ -153,6 +154,7 @@ static void start_one(struct request *request,
     if (request->arena.failed) return;
     slice_spend(request->shard, 1 + count);
     all->pending++;
+    request_add_part(request);
     if (addition->partitions.count == count)
         transaction_operation_start(&addition->operation);
     else
@@ -168,6 +170,7 @@ static void start_some(struct request *request)
         start_one(request, &all->requested[*next],
                   &all->response.results_by_transaction.items[*next]);
     }
+    request_applied(request);
     release(request);
 }
 

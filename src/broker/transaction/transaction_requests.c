@@ -27,6 +27,7 @@ static struct transaction_operation *operation_new(struct request *request,
         return NULL;
     }
     operation->request = request;
+    operation->hold.applies = request;
     operation->in.id = id;
     operation->in.producer = (struct transaction_producer){producer_id, epoch};
     return operation;

@@ -122,6 +122,7 @@ static int append(struct marker_item *item, struct replica *replica)
     int result = log_append(replica->log, &in, &appended);
     buf_release(in.buf);
     if (result != LOG_OK) return result;
+    item->base.applied = true;
     item->offset_end = appended.offset_end;
     item->leader_epoch = batch.leader_epoch;
     replica_acknowledge(replica, appended.offset_end); /* EndTxn has returned. */

@@ -100,7 +100,8 @@ struct connection {
     struct client_address *address;
     struct letter transfer;     /* To its shard, and at its end to the listener's shard. */
     struct transport transport; /* Closed by a reset too. */
-    uint32_t request_count;     /* Of `requests`. */
+    uint16_t request_count;     /* Of `requests`, */
+    uint16_t unapplied_count;   /* and of those that are not applied (request_applied). */
     uint16_t port;              /* The client's. */
     uint8_t state;              /* enum connection_state */
     uint8_t other_shard;        /* MOVING: where it goes. IN_TRANSIT: where it comes from. */

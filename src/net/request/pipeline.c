@@ -1,16 +1,21 @@
 /* pipeline.c - whether a connection's next request may start while earlier ones are in flight.
  *
- * Only consecutive Produce requests, or consecutive Heartbeats, run together. A Produce request
- * stays in flight until its commit ends, and librdkafka sends one for each partition. A limit of N
- * requests would therefore allow only N batches per commit, however long the sync takes, and the
- * rest would queue in the socket. So memory is the limit. Pipelines that wait, whatever for, leave
- * a part of the receive budget to the first request of each connection.
+ * Produce requests keep their order themselves, so consecutive ones always run together. Any other
+ * request starts when those before it are applied (request_applied), if it is of their kind.
  *
- * Each event of a log also visits every request that waits for it, so those for one partition are
- * limited too. They are counted by a hash of their first partition. */
+ * A request that writes stays in flight until its commit ends. A limit of N requests would
+ * therefore allow only N for each commit, however long the sync takes, and the rest would queue in
+ * the socket. So memory is the limit. Pipelines that wait, whatever for, leave a part of the
+ * receive budget to the first request of each connection.
+ *
+ * Each event of a log also visits every Produce request that waits for it, so those for one
+ * partition are limited too. They are counted by a hash of their first partition. */
 #include "gen/produce_request.h"
 #include "net/limits/receive_budget.h"
 #include "net/request/requests.h"
+#include "net/subrequest.h"
+
+_Static_assert(NET_PIPELINE_MAX <= UINT16_MAX, "a connection counts its requests in 16 bits");
 
 /* Of a partition in a request, including a subrequest's copy. */
 #define PART_OVERHEAD_BYTES 1024U
@@ -65,31 +70,83 @@ static bool may_deepen(const struct connection *connection, struct view frame)
            used_bytes(shard) < limit_bytes(shard) / 2;
 }
 
-/* Heartbeats run together because their group may be on another shard, which then handles those of
- * one iteration at once. With quotas, each waits for the response before it and its throttling. */
-bool pipeline_admits(const struct connection *connection, struct view frame)
+/* Requests that are applied at once may share a trip to another shard, which handles them in order.
+ * With quotas, each waits for the one before it, which may throttle the connection. */
+static bool keeps_order(const struct connection *connection, int16_t key)
 {
     const struct shard *shard = connection->shard;
-    assert(connection->request_count > 0);
-    const struct request *last = connection_last_request(connection);
-    if (frame.size < 2 || last->offloaded || last->exclusive) return false;
-    if ((int16_t)load_be16(frame.data) != last->api->key) return false; /* All have this key. */
-    uint8_t flags = shard->runtime->handlers[last->api->key]->flags;
-    bool shallow = connection->request_count < NET_PIPELINE_MIN;
-    if (flags & NET_API_PIPELINED)
-        return shallow ? may_pipeline(shard) : may_deepen(connection, frame);
-    return shallow && flags & NET_API_PIPELINED_WITHOUT_QUOTAS &&
-           shard->runtime->charging == SHARD_CHARGE_NOTHING;
+    int16_t last_key = connection_last_request(connection)->api->key;
+    if (key != last_key)
+        return connection->unapplied_count == 0 &&
+               runtime_api_has(shard, key, NET_API_FOR_COORDINATOR) &&
+               runtime_api_has(shard, last_key, NET_API_FOR_COORDINATOR);
+    uint8_t flags = shard->runtime->handlers[key]->flags;
+    return flags & NET_API_PIPELINED || connection->unapplied_count == 0 ||
+           (flags & NET_API_PIPELINED_WITHOUT_QUOTAS &&
+            connection->unapplied_count < NET_PIPELINE_MIN &&
+            shard->runtime->charging == SHARD_CHARGE_NOTHING);
 }
 
-void pipeline_append(struct connection *connection, struct request *request)
+bool pipeline_admits(const struct connection *connection, struct view frame)
 {
-    if (connection->request_count > 0)
-        request->pipelined_bytes = connection_last_request(connection)->pipelined_bytes +
-                                   connection_last_request(connection)->frame_bytes;
-    list_append(&connection->requests, &request->link);
-    connection->request_count++;
+    assert(connection->request_count > 0);
+    assert(connection->unapplied_count <= connection->request_count);
+    const struct request *last = connection_last_request(connection);
+    if (frame.size < 2 || last->offloaded || last->exclusive) return false;
+    if (!keeps_order(connection, (int16_t)load_be16(frame.data))) return false;
+    return connection->request_count < NET_PIPELINE_MIN ? may_pipeline(connection->shard)
+                                                        : may_deepen(connection, frame);
 }
+
+/* ---- applied requests ------------------------------------------------------------------------ */
+
+void pipeline_advance(struct request *request)
+{
+    struct connection *connection = request->connection;
+    assert(!request->applied && connection->unapplied_count > 0);
+    request->applied = true;
+    connection->unapplied_count--;
+    if (connection->holds & CONNECTION_IN_PROCESS) connection_resume(connection);
+}
+
+/* The limits must see the memory that a waiting request has taken beside its frame. */
+static void count_waiting(struct request *request, size_t size_bytes)
+{
+    uint32_t bytes = (uint32_t)MIN(size_bytes, (size_t)(UINT32_MAX - request->waiting_bytes));
+    request->waiting_bytes += bytes;
+    request->shard->requests->waiting_bytes += bytes;
+}
+
+/* The subrequest's response comes after this message, so the parent is alive. */
+static void on_subrequest_applied(void *owner, struct letter *letter)
+{
+    struct subrequest *subrequest = container_of(letter, struct subrequest, applied_transfer);
+    assert(owner == subrequest->origin);
+    if (subrequest->parent->connection != NULL)
+        count_waiting(subrequest->parent, subrequest->applied_bytes);
+    request_applied(subrequest->parent);
+}
+
+void request_applied(struct request *request)
+{
+    struct subrequest *subrequest = request->subrequest;
+    if (request->later_parts > 0) {
+        request->later_parts--;
+        return;
+    }
+    if (request->applied || request->exclusive || request->throttle_ms > 0) return;
+    if (request->connection != NULL) {
+        if (request->frame == REQUEST_FRAME_KEPT) count_waiting(request, request->arena.used_bytes);
+        pipeline_advance(request);
+    } else if (subrequest != NULL && request->connection_id != 0) {
+        request->applied = true;
+        subrequest->applied_bytes = request->arena.used_bytes;
+        subrequest->applied_transfer.open = on_subrequest_applied;
+        runtime_send(request->shard, subrequest->origin, &subrequest->applied_transfer);
+    }
+}
+
+/* ---- Produce --------------------------------------------------------------------------------- */
 
 void pipeline_charge(struct request *request)
 {

@@ -160,9 +160,7 @@ void request_release_ranges(struct request *request)
 void request_dequeue(struct request *request)
 {
     struct connection *connection = request->connection;
-    list_remove(&request->link);
-    assert(connection->request_count > 0);
-    connection->request_count--;
+    pipeline_remove(request);
     /* A buffered frame may start now, or the connection may be ready to close or to move. */
     if (connection->input.buf != NULL || connection->state != CONNECTION_OPEN ||
         connection->input_ended || connection->holds & CONNECTION_NO_BUDGET)
@@ -171,9 +169,7 @@ void request_dequeue(struct request *request)
 
 void request_orphan(struct request *request)
 {
-    struct connection *connection = request->connection;
-    list_remove(&request->link);
-    connection->request_count--;
+    pipeline_remove(request);
     request->connection = NULL;
     request->peer.host = NULL;
     if (request->state == REQUEST_COMPLETED)

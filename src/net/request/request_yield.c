@@ -20,16 +20,21 @@ static void resume_request(struct shard *shard, struct slice_task *task)
     request_call(request, resume);
 }
 
-void request_yield(struct request *request, void (*resume)(struct request *request))
+void request_wake(struct request *request, void (*resume)(struct request *request))
 {
     struct shard *shard = request->shard;
     assert(request->state == REQUEST_RUNNING);
     assert(request->resume == NULL);
     request->resume = resume;
-    request->yielded = true;
     request->paused_ms = io_now_ms(shard->io);
     shard->requests->yielded_count++;
     slice_schedule(shard, &request->slice, resume_request);
+}
+
+void request_yield(struct request *request, void (*resume)(struct request *request))
+{
+    request->yielded = true;
+    request_wake(request, resume);
 }
 
 bool request_yield_if_due(struct request *request, void (*resume)(struct request *request))

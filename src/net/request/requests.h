@@ -33,7 +33,7 @@ struct requests {
     struct request *working; /* The one that request_call() is running, unless it was freed. */
     struct list spares;      /* Freed requests that keep their arena. */
     uint32_t spare_count;
-    uint64_t waiting_bytes;                /* What requests keep after releasing their frames. */
+    uint64_t waiting_bytes;                /* What requests keep while they wait for a commit. */
     uint64_t deep_parts;                   /* The sum of request.deep_parts. */
     uint32_t deep_requests[UINT8_MAX + 1]; /* Requests that have some, by request.deep_slot. */
     struct latency latency;
@@ -117,7 +117,28 @@ void request_frame_returned(struct request *parent);
 
 /* Whether this frame may start now. The connection has requests in flight. */
 bool pipeline_admits(const struct connection *connection, struct view frame);
-void pipeline_append(struct connection *connection, struct request *request);
+
+static inline void pipeline_append(struct connection *connection, struct request *request)
+{
+    if (connection->request_count > 0)
+        request->pipelined_bytes = connection_last_request(connection)->pipelined_bytes +
+                                   connection_last_request(connection)->frame_bytes;
+    list_append(&connection->requests, &request->link);
+    connection->request_count++;
+    connection->unapplied_count++;
+}
+
+static inline void pipeline_remove(struct request *request)
+{
+    struct connection *connection = request->connection;
+    assert(connection->request_count > 0);
+    list_remove(&request->link);
+    connection->request_count--;
+    connection->unapplied_count -= !request->applied;
+}
+
+/* Mark a queued request as applied, and let the next one try to start. */
+void pipeline_advance(struct request *request);
 /* Count a decoded Produce request beyond NET_PIPELINE_MIN, and release one with `deep_parts`. */
 void pipeline_charge(struct request *request);
 void pipeline_release(struct request *request);

@@ -160,6 +160,7 @@ struct subrequest *subrequest_new(struct request *parent, struct shard *target)
 void subrequest_send(struct subrequest *subrequest)
 {
     set_state(subrequest, SUBREQUEST_SENT);
+    request_add_part(subrequest->parent);
     if (subrequest->request.frame == REQUEST_FRAME_RELEASABLE) subrequest->parent->frame_readers++;
     if (subrequest->target == subrequest->origin) subrequest->origin->subrequests->local_pending++;
     transfer(subrequest, subrequest->origin, on_request);
@@ -203,6 +204,7 @@ static void on_response(void *owner, struct letter *letter)
     parent->patience_ms = MAX(parent->patience_ms, request->patience_ms);
     request_throttle(parent, request->throttle_ms);
     parent->cpu_ns += request->cpu_ns;
+    if (!request->applied) request_applied(parent);
     slice_begin(owner);
     /* Merging the response is work for the parent too. The node's own requests have no quota. */
     struct requests *all = subrequest->origin->requests;
@@ -360,5 +362,6 @@ bool subrequest_forward(struct request *request,
     request->parked = subrequest;
     request->gone = forward_parent_gone;
     subrequest_send(subrequest);
+    request_applied(request); /* Its own part. */
     return true;
 }

@@ -1,0 +1,170 @@
+"""Requests that a client sends without waiting are all applied during one sync, in their order."""
+import contextlib
+import select
+import sys
+from pathlib import Path
+
+import batches
+import holds
+import pytest
+import topic_calls
+from dohle import Node, until
+from kmsg import Connection
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "share"))
+from members import ACCEPT, SETTINGS, Client, Group, Member, begin, errors
+
+COUNT = 60  # More than the 25 that a connection may always have in flight.
+TOPIC, GROUP, CLUSTER = 2, 3, 4
+ALTER, ALL, DENY, ALLOW = 7, 2, 2, 3
+CLUSTER_AUTHORIZATION_FAILED = 31
+AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true"}
+
+
+class Server:
+    def __init__(self, node, files):
+        self.node, self.files, self.client = node, files, Client(node.port)
+
+    def batch_count(self, topic):
+        return sum(1 for path in Path(self.node.directory).glob(f"{topic}-*/*.log") for _ in batches.split(path.read_bytes()))
+
+    def in_one_sync(self, calls, topic, writes=COUNT):
+        """Returns the responses. The requests write so many batches to the topic before any sync ends."""
+        before = self.batch_count(topic)
+        with Connection(self.node.port) as connection:
+            with self.files.syncs():
+                for call in calls:
+                    connection.send(*call)
+                until(lambda: self.batch_count(topic) >= before + writes, lambda: f"{self.batch_count(topic) - before} of {writes} batches")
+                assert not select.select([connection.socket], [], [], 0)[0]
+            return [connection.receive() for _ in calls]
+
+    def succeed(self, *arguments):
+        assert not any(errors(self.in_one_sync(*arguments)))
+
+
+@pytest.fixture(params=[(1, False), (1, True), (8, False), (8, True)], ids=["one-shard", "one-shard-quota", "eight-shards", "eight-shards-quota"])
+def server(request, tmp_path, monkeypatch):
+    shards, has_quota = request.param
+    files = holds.Files(tmp_path / "holds")
+    for name, value in files.environment.items():
+        monkeypatch.setenv(name, value)
+    # No hold covers the writes that make the journal durable.
+    with Node({**SETTINGS, **AUTHORIZER, "dohle.shards": shards, "dohle.journal.enable": "false", "offsets.commit.timeout.ms": 600000}) as node:
+        server = Server(node, files)
+        if has_quota:
+            entry = {"Entity": [{"EntityType": "client-id", "EntityName": None}], "Ops": [{"Key": "request_percentage", "Value": 1000.0}]}
+            assert errors(server.client.ask("AlterClientQuotas", 1, {"Entries": [entry]})) == [0]
+        server.client.create("t")
+        server.client.coordinator(0, "g")
+        for group in "abcdefg":  # The first write to a partition waits for its directory.
+            assert not any(errors(server.client.ask(*commit(group, 0))))
+        yield server
+
+
+def commit(group, offset, **fields):
+    return "OffsetCommit", 8, {"GroupId": group, "Topics": [{"Name": "t", "Partitions": [{"CommittedOffset": offset}]}], **fields}
+
+
+def delete_offset(group):
+    return "OffsetDelete", 0, {"GroupId": group, "Topics": [{"Name": "t", "Partitions": [{"PartitionIndex": 0}]}]}
+
+
+def test_offset_commits(server):
+    server.succeed([commit("abc"[i % 3], i) for i in range(COUNT)], "__consumer_offsets")
+    assert [server.client.offset(group, "t") for group in "abc"] == [(0, COUNT - 3), (0, COUNT - 2), (0, COUNT - 1)]
+
+
+def test_commits_between_heartbeats(server):
+    heartbeat = {"GroupId": "members", "MemberId": "m", "RebalanceTimeoutMs": 60000, "SubscribedTopicNames": [], "TopicPartitions": []}
+    epoch = server.client.ask("ConsumerGroupHeartbeat", 1, heartbeat)["MemberEpoch"]
+    calls = [call for i in range(COUNT) for call in (commit("members", i, MemberId="m", GenerationIdOrMemberEpoch=epoch),
+                                                     ("ConsumerGroupHeartbeat", 1, {"GroupId": "members", "MemberId": "m", "MemberEpoch": epoch}))]
+    server.succeed([(api, 9 if api == "OffsetCommit" else version, fields) for api, version, fields in calls], "__consumer_offsets")
+
+
+def test_deletions_keep_their_place_between_commits(server):
+    """The groups have different shards, and each deletion fails unless it follows its commit."""
+    names = [f"new{i}" for i in range(COUNT // 4)]
+    calls = [call for name in names for call in (commit(name, 1), delete_offset("a"), commit("a", 2), ("DeleteGroups", 2, {"GroupsNames": [name, "b"]}),
+                                                 commit("b", 3))]
+    server.succeed(calls, "__consumer_offsets", 6 * len(names))
+    assert [server.client.offset(group, "t")[1] for group in ("a", "b", names[-1])] == [2, 3, -1]
+
+
+def test_transactional_offset_commits(server):
+    producer = begin(server.client, "txn", "t")
+    assert producer.commit_offset(0) == 0
+    fields = {**producer.identity(), "GroupId": "t"}
+    server.succeed([("TxnOffsetCommit", 5, {**fields, "Topics": commit("t", i)[2]["Topics"]}) for i in range(COUNT)], "__consumer_offsets")
+    assert (producer.end(True), server.client.offset("t", "t")) == (0, (0, COUNT - 1))
+
+
+def test_requests_to_the_transaction_coordinator(server):
+    producers = [begin(server.client, f"txn{i}", "t") for i in range(COUNT // 4)]
+    partitions = {"V3AndBelowTopics": [{"Name": "t", "Partitions": [0]}]}
+    calls = [call for p in producers for call in (
+        ("AddPartitionsToTxn", 3, {f"V3AndBelow{name}": value for name, value in p.identity().items()} | partitions),
+        ("AddOffsetsToTxn", 3, {**p.identity(), "GroupId": "g"}), ("EndTxn", 3, {**p.identity(), "Committed": True}),
+        ("InitProducerId", 1, {"TransactionalId": f"next-{p.name}", "TransactionTimeoutMs": 60000}))]
+    server.succeed(calls, "__transaction_state")
+    until(lambda: {p.state() for p in producers} == {"CompleteCommit"}, "the markers")
+
+
+def test_transaction_markers(server):
+    assert errors(server.client.ask(*topic_calls.produce("t", {0: batches.batch()}, -1))) == [0]
+    topics = [{"Name": "t", "PartitionIndexes": [0]}]
+    server.succeed([("WriteTxnMarkers", 1, {"Markers": [{"ProducerId": i, "ProducerEpoch": 0, "Topics": topics}]}) for i in range(COUNT)], "t")
+
+
+def test_share_state_writes(server):
+    group = Group(server.client, "shared")
+    topics = [[{"TopicId": group.topic_id, "Partitions": [{"Partition": i % 3, "StartOffset": i, "StateBatches": []}]}] for i in range(COUNT)]
+    server.succeed([("WriteShareGroupState", 1, {"GroupId": group.name, "Topics": each}) for each in topics], "__share_group_state")
+    assert group.state("ReadShareGroupStateSummary", 2)["StartOffset"] == COUNT - 1
+
+
+def test_share_acknowledgements(server):
+    """A share partition has one write in flight, and the next one has all acknowledgements that have arrived."""
+    def has_all_started():
+        with contextlib.closing(Connection(server.node.port)) as other:
+            return other.ask("ShareAcknowledge", 2, {"GroupId": group.name, "MemberId": "m", "ShareSessionEpoch": member.epoch})["ErrorCode"] == 0
+
+    group = Group(server.client, "shared")
+    group.produce(COUNT)
+    member = Member(group, "m")
+    assert member.take() == [(0, COUNT - 1, 1)]
+    with server.files.syncs():
+        for offset in range(COUNT):
+            member.send("ShareAcknowledge", (offset, offset, ACCEPT))
+            member.epoch += 1
+        until(has_all_started, "the last acknowledgement")
+    assert not any(errors([member.receive() for _ in range(COUNT)]))
+    assert group.finished() == COUNT
+
+
+def create_acl(kind, name, operation, permission):
+    return "CreateAcls", 3, {"Creations": [{"ResourceType": kind, "ResourceName": name, "ResourcePatternType": 3, "Principal": "User:ANONYMOUS", "Host": "*",
+                                            "Operation": operation, "PermissionType": permission}]}
+
+
+def test_requests_to_the_controller(server):
+    def set_retention(ms):
+        return "IncrementalAlterConfigs", 1, {"Resources": [{"ResourceType": TOPIC, "ResourceName": "t", "Configs": [{"Name": "retention.ms", "Value": str(ms)}]}]}
+
+    for calls in ([topic_calls.create(f"t{i}") for i in range(COUNT)], [topic_calls.delete(f"t{i}") for i in range(COUNT)],
+                  [create_acl(GROUP, f"g{i}", ALL, ALLOW) for i in range(COUNT)], [set_retention(10**9 + i) for i in range(COUNT)]):
+        server.succeed(calls, "__cluster_metadata")
+    described = server.client.ask("DescribeConfigs", 4, {"Resources": [{"ResourceType": TOPIC, "ResourceName": "t", "ConfigurationKeys": ["retention.ms"]}]})
+    assert described["Results"][0]["Configs"][0]["Value"] == str(10**9 + COUNT - 1)
+
+
+def test_an_acl_applies_to_the_request_behind_it(server):
+    responses = server.in_one_sync([create_acl(CLUSTER, "kafka-cluster", ALTER, DENY), create_acl(GROUP, "g", ALL, ALLOW)], "__cluster_metadata", 1)
+    assert errors(responses) == [0, CLUSTER_AUTHORIZATION_FAILED]
+
+
+def test_a_read_waits_for_the_writes_before_it(server):
+    assert errors(server.client.ask(*topic_calls.produce("t", {0: batches.batch()}, -1))) == [0]
+    calls = [topic_calls.produce("t", {0: batches.batch()}, -1), commit("a", 2), topic_calls.list_offsets("t", [0], -1)]
+    assert topic_calls.values_of(server.in_one_sync(calls, "t", 1)[-1], "Offset") == [2]
