@@ -9,9 +9,18 @@ int64_t commits_make(struct commits *commits,
 {
     struct commits_log *at = &commits->logs[log];
     if (at->count == COMMITS_MAX) return -1;
-    at->items[at->count++] =
-        (struct commits_one){.sent_us = now_us, .end_us = INT64_MAX, .seat = seat, .epoch = epoch};
+    at->items[at->count++] = (struct commits_one){.sent_us = now_us,
+                                                  .end_us = INT64_MAX,
+                                                  .replaced_us = INT64_MAX,
+                                                  .seat = seat,
+                                                  .epoch = epoch};
     return at->count;
+}
+
+void commits_follow(struct commits *commits, uint32_t log, int64_t offset)
+{
+    assert(offset >= 2 && offset <= commits->logs[log].count);
+    commits->logs[log].items[offset - 1].follows = true;
 }
 
 void commits_answered(struct commits *commits,
@@ -25,6 +34,8 @@ void commits_answered(struct commits *commits,
     one->end_us = MIN(one->end_us, now_us);
     if (error == 0) {
         one->state = COMMITS_KEPT;
+        for (; one->follows; one--)
+            one[-1].replaced_us = MIN(one[-1].replaced_us, now_us);
     } else if (!history_error_is_transient(error)) {
         one->state = COMMITS_REFUSED;
     } else {
@@ -54,6 +65,10 @@ void commits_read(struct commits *commits, uint32_t log, int64_t offset, int64_t
         end_us = at->items[offset - 1].end_us;
         if (at->items[offset - 1].state == COMMITS_REFUSED)
             history_violation(commits->history, "I24: %s log %u: the commit of %lld was refused",
+                              commits->group, log, (long long)offset);
+        if (at->items[offset - 1].replaced_us < sent_us)
+            history_violation(commits->history,
+                              "I14: %s log %u: %lld is read, but the commit behind it was kept",
                               commits->group, log, (long long)offset);
     }
     for (uint32_t i = 0; i < at->count; i++)

@@ -4,17 +4,20 @@
  * commit takes effect, if it does, at one instant between its sending and its end: its answer, or
  * the moment from which its member cannot have been obeyed any more. What is read must be a
  * commit that no other one, sent after its end, had replaced with an answer before the reading
- * began (I14); one that was refused is never read (I24). */
+ * began (I14); one that was refused is never read (I24). The commits of one connection take
+ * effect in their order (I14). */
 #pragma once
 
 #include "sim/checkers/history.h"
 
-#define COMMITS_MAX 96u /* Of one partition; no more are made then. */
+#define COMMITS_MAX 192u /* Of one partition; no more are made then. */
 
 enum commits_state { COMMITS_OPEN, COMMITS_KEPT, COMMITS_REFUSED };
 
 struct commits_one {
     int64_t sent_us, end_us; /* `end_us` INT64_MAX: not known. */
+    int64_t replaced_us;     /* When a later one of its burst was kept; INT64_MAX: none was. */
+    bool follows;            /* It was sent right behind the one before, on the same connection. */
     uint32_t seat;
     int32_t epoch; /* That it was sent with. */
     uint8_t state; /* enum commits_state; OPEN: not known. */
@@ -37,6 +40,9 @@ int64_t commits_make(struct commits *commits,
                      uint32_t seat,
                      int32_t epoch,
                      int64_t now_us);
+
+/* The commit was sent without waiting for the one before, on the same connection. */
+void commits_follow(struct commits *commits, uint32_t log, int64_t offset);
 
 /* Its answer. An error that says "later" leaves open whether it was kept. */
 void commits_answered(struct commits *commits,

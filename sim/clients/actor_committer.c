@@ -1,15 +1,18 @@
-/* actor_committer.c - commits offsets outside a group generation and fetches them again. */
+/* actor_committer.c - commits offsets outside a group generation, often several without waiting,
+ * and fetches them again. */
 #include "gen/offset_commit_request.h"
 #include "gen/offset_commit_response.h"
 #include "sim/checkers/commits.h"
 #include "sim/clients/calls.h"
 #include "sim/cluster/inspect.h"
 
+#define BURST_MAX 4U
+
 struct committer {
     struct actor actor;
     struct commits commits;
     bool auditing;
-    int64_t offset;          /* Of the commit in flight. */
+    int64_t offset;          /* Of the last commit that was sent. */
     int64_t metadata_offset; /* When the last commit was acknowledged. */
     int64_t fetch_us;        /* When the fetch was sent; 0 if its coordinator may be deposed. */
 };
@@ -23,6 +26,7 @@ static void send_commit(struct committer *committer, int32_t node_id)
                           actor->last_error);
         return;
     }
+    if (actor->in_flight > 0) commits_follow(&committer->commits, 0, committer->offset);
     struct offset_commit_request_offset_commit_request_partition partition = {
         .committed_offset = committer->offset, .committed_leader_epoch = -1};
     struct offset_commit_request_offset_commit_request_topic topic = {
@@ -43,7 +47,9 @@ static void step(struct actor *actor)
     /* Long faults must leave enough commits for the time after them. */
     bool spent = actor->world->storm && committer->commits.logs[0].count >= COMMITS_MAX / 2;
     if (!committer->auditing && !spent && chance_percent(&actor->chance, 50)) {
-        send_commit(committer, node_id);
+        uint32_t count = actor->world->storm ? 1 + chance_below(&actor->chance, BURST_MAX) : 1;
+        for (uint32_t i = 0; i < count && actor->in_flight == i; i++)
+            send_commit(committer, node_id);
         return;
     }
     bool current = inspect_has_applied(actor->world, node_id, committer->metadata_offset);
@@ -54,12 +60,13 @@ static void step(struct actor *actor)
 static void on_commit(struct committer *committer, const struct offset_commit_response *in)
 {
     struct world *world = committer->actor.world;
+    int64_t offset = committer->offset - committer->actor.in_flight;
     assert(in->topics.count == 1 && in->topics.items[0].partitions.count == 1);
     if (!actor_succeeded(&committer->actor, in->topics.items[0].partitions.items[0].error_code))
         return;
-    commits_answered(&committer->commits, 0, committer->offset, KAFKA_NONE, sim_now_us(world->sim));
+    commits_answered(&committer->commits, 0, offset, KAFKA_NONE, sim_now_us(world->sim));
     committer->metadata_offset = world->metadata.ledger.end;
-    committer->actor.finished = !world->storm;
+    committer->actor.finished = !world->storm && committer->actor.in_flight == 0;
     world->counts[COUNT_OFFSET_COMMITS]++;
 }
 
