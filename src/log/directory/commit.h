@@ -47,7 +47,7 @@ struct log_commit {
     uint64_t total_commits;
     uint64_t total_files;
     uint64_t total_small;    /* Syncs of a segment that a journal would have saved. */
-    uint64_t total_crowded;  /* Of those: in commits with more than can be synced at once. */
+    uint64_t total_crowded;  /* Of those: those that shared a commit, or kept writes waiting. */
     uint64_t unmarked_bytes; /* Flushed since the recovery points were last written. */
 };
 

@@ -131,12 +131,11 @@ static void commit_succeed(struct log_commit *commit)
     list_foreach (node, &commit->logs)
         commit_names(directory, container_of(node, struct log, names));
     small = totals->total_small - small;
-    /* The shards share the device. A low limit of open files keeps commits small, and the other
-     * writes wait for a slot. */
-    if (small * (logs_other_shards(logs) + 1) > IO_SYNCS_AT_ONCE ||
-        !list_empty(&logs->queues->write_queue))
+    bool contended = !list_empty(commit->queue);
+    if (small > 1 || contended || !list_empty(&logs->queues->write_queue))
         totals->total_crowded += small;
-    pace_ended(&commit->pace, commit->started_us, io_now_us(logs->io), !list_empty(commit->queue));
+    if (commit->kind == COMMIT_DIRECT)
+        pace_ended(&commit->pace, directory, commit->started_us, io_now_us(logs->io), contended);
     if (totals->unmarked_bytes > LOG_UNMARKED_MAX && !logs->changed.recovery_points)
         logs->changed.recovery_points = logs->flusher->resume_points_wanted = true;
 }

@@ -142,6 +142,70 @@ static void a_follower_waits_for_one_sync_per_fetch(void **state)
     }
 }
 
+#define IN_FLIGHT 5
+
+/* The producer sends a batch `delay_ms` after each acknowledgement, and at most one in each
+ * millisecond. Returns how many batches become durable in the time of 100 syncs. */
+static int64_t produce_with_a_window(struct fixture *f, int64_t delay_ms)
+{
+    struct rig *rig = f->run.rig;
+    int64_t began = log_end_durable(logs[0]), acknowledged = began, due_ms[IN_FLIGHT] = {0};
+    int64_t until_ms = io_now_ms(rig->io) + 100 * SYNC_MS;
+    for (int64_t now_ms = 0, sent_ms = 0; (now_ms = io_now_ms(rig->io)) < until_ms;) {
+        for (; acknowledged < log_end_durable(logs[0]); acknowledged++)
+            due_ms[acknowledged % IN_FLIGHT] = now_ms + delay_ms;
+        int64_t next = log_end_assigned(logs[0]);
+        if (next < acknowledged + IN_FLIGHT && now_ms >= due_ms[next % IN_FLIGHT] &&
+            now_ms > sent_ms) {
+            append_to(f, logs[0], SMALL_BYTES);
+            sent_ms = now_ms;
+        }
+        io_turn(rig->io, MIN(logs_turn(rig->logs), now_ms + 1));
+    }
+    rig_settle(rig);
+    return acknowledged - began;
+}
+
+static struct fixture *slow_partitions_new(bool journal)
+{
+    struct fixture *f = partitions_new(journal, 0);
+    sim_node_slow_disk(f->run.node, 0, SYNC_MS);
+    logs[0]->directory->device->latency_us = SYNC_MS * 1000;
+    return f;
+}
+
+/* In two groups, the batches would need two syncs each, and 250 would become durable. */
+static void the_batches_that_a_producer_has_in_flight_share_a_sync(void **state)
+{
+    (void)state;
+    for (int journal = 0; journal < 2; journal++) {
+        struct fixture *f = slow_partitions_new(journal);
+        assert_in_range(produce_with_a_window(f, 1), 380, 500);
+        expect_durable_records(f, 1);
+        fixture_free(f);
+    }
+}
+
+static void commits_stop_waiting_for_a_producer_that_is_late(void **state)
+{
+    (void)state;
+    struct fixture *f = slow_partitions_new(true);
+    const struct released_writers *writers = &logs[0]->directory->writers;
+    assert_true(produce_with_a_window(f, 1) >= 380);
+    for (int i = 0; i < 10; i++) {
+        turn_for(f, 3 * SYNC_MS);
+        append_to(f, logs[0], SMALL_BYTES);
+        append_to(f, logs[0], SMALL_BYTES);
+        rig_settle(f->run.rig);
+    }
+    append_to(f, logs[0], SMALL_BYTES);
+    assert_int_equal(writers->awaited, 1);
+    assert_false(released_writers_are_due(writers, false, f->run.rig->io));
+    rig_settle(f->run.rig);
+    assert_true(produce_with_a_window(f, 1) >= 380);
+    fixture_free(f);
+}
+
 /* ---- the background commit ------------------------------------------------------------------- */
 
 static void stall_syncs_of(const struct fixture *f, const char *path)
@@ -365,6 +429,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_follower_waits_for_one_sync_per_fetch),
+        cmocka_unit_test(the_batches_that_a_producer_has_in_flight_share_a_sync),
+        cmocka_unit_test(commits_stop_waiting_for_a_producer_that_is_late),
         cmocka_unit_test(a_hung_checkpoint_delays_no_write_and_is_seen),
         cmocka_unit_test(a_producer_that_outruns_the_disk_is_slowed_evenly),
         cmocka_unit_test(a_failed_checkpoint_frees_no_entry),

@@ -246,7 +246,7 @@ void log_journal_watch(struct log_directory *directory)
     const struct logs *logs = directory->logs;
     const struct log_commit *commit = directory->commit;
     if (commit->total_small == creator->small_syncs && !logs_is_first_shard(logs)) return;
-    /* Without a journal of the file system, syncs are cheap as long as they overlap. */
+    /* Without a journal of the file system, a lone sync is as fast as a commit of ours. */
     uint64_t syncs = member->ring->filesystem == IO_FILESYSTEM_JOURNALED
                          ? commit->total_small - creator->small_syncs
                          : commit->total_crowded - creator->crowded_syncs;

@@ -75,21 +75,21 @@ static void only_frequent_small_appends_create_a_journal(void **state)
     }
 }
 
-static void expect_a_journal_after_crowded_commits(uint32_t open_files_max)
+static void expect_a_journal_after_crowded_commits(uint32_t open_files_max, size_t count)
 {
     struct fixture *f = automatic_new(IO_FILESYSTEM_PLAIN);
     struct rig *rig = f->run.rig;
     rig->logs->options.open_files_max = open_files_max;
     log_files_resize(rig->logs);
     struct log *logs[2 * IO_SYNCS_AT_ONCE];
-    for (size_t i = 0; i < ARRAY_SIZE(logs); i++) {
+    for (size_t i = 0; i < count; i++) {
         struct logs_replica replica = {
             .topic = VIEW("u"), .partition = (int32_t)i, .config = &rig->config, .is_new = true};
         assert_int_equal(logs_replica(rig->logs, &replica, &logs[i]), LOG_OK);
     }
-    for (int round = 0; round < 3; round++) {
+    for (int round = 0; round < 1 + (int)(2 * ARRAY_SIZE(logs) / count); round++) {
         if (round == 1) sim_node_slow_disk(f->run.node, 0, 10);
-        for (size_t i = 0; i < ARRAY_SIZE(logs); i++)
+        for (size_t i = 0; i < count; i++)
             rig_append(rig, logs[i], &(struct rig_batch){.count = 1, .value_bytes = SMALL_BYTES});
         rig_settle(rig);
     }
@@ -100,8 +100,10 @@ static void expect_a_journal_after_crowded_commits(uint32_t open_files_max)
 static void crowded_commits_create_a_journal_on_a_plain_file_system(void **state)
 {
     (void)state;
-    expect_a_journal_after_crowded_commits(0);
-    expect_a_journal_after_crowded_commits(16); /* A commit has at most eight segments. */
+    expect_a_journal_after_crowded_commits(0, 2);
+    expect_a_journal_after_crowded_commits(0, 2 * IO_SYNCS_AT_ONCE);
+    expect_a_journal_after_crowded_commits(16,
+                                           2 * IO_SYNCS_AT_ONCE); /* At most eight in a commit. */
 }
 
 /* It is created as soon as the load shows, with half of its ring, and used beyond the first wrap.
@@ -267,6 +269,15 @@ static void the_journal_leaves_most_of_the_free_space(void **state)
     expect_survival(f);
 }
 
+/* The window that has just ended had this many commits, and 5 MiB. */
+static void end_window(const struct fixture *f, uint64_t commits)
+{
+    struct log_journal *journal = f->run.log->directory->journal;
+    journal->window_started_ms = io_now_ms(f->run.rig->io) - 250;
+    journal->window_bytes = 5U << 20;
+    journal->window_commits = commits;
+}
+
 /* Writing them twice would halve the throughput of the disk. */
 static void medium_writes_skip_the_journal_at_a_high_rate(void **state)
 {
@@ -276,15 +287,35 @@ static void medium_writes_skip_the_journal_at_a_high_rate(void **state)
     settle(&f->run);
     append_settled(f, 1, 10000);
     assert_int_equal(journal_commits(f), 1);
-    struct log_journal *journal = f->run.log->directory->journal;
-    journal->window_started_ms = io_now_ms(f->run.rig->io) - 250;
-    journal->window_bytes = 5U << 20;
+    end_window(f, 10);
     append_settled(f, 1, 10000);
     assert_int_equal(journal_commits(f), 1);
     append_settled(f, 1, SMALL_BYTES);
     assert_int_equal(journal_commits(f), 2);
     io_turn(f->run.rig->io, io_now_ms(f->run.rig->io) + 300);
     append_settled(f, 1, 10000);
+    assert_int_equal(journal_commits(f), 3);
+    expect_survival(f);
+}
+
+/* A default Java producer with one partition has 80 KiB in flight. */
+static void writers_that_wait_for_small_commits_use_the_journal(void **state)
+{
+    (void)state;
+    struct fixture *f = automatic_new(IO_FILESYSTEM_JOURNALED);
+    append_until_the_journal_is_due(f);
+    settle(&f->run);
+    end_window(f, 64);
+    append_settled(f, 2, 80000);
+    assert_int_equal(journal_commits(f), 2);
+    assert_int_equal(f->run.log->directory->journal->window_commits, 2);
+    append_settled(f, 1, 100000);
+    assert_int_equal(journal_commits(f), 2);
+    end_window(f, 32);
+    append_settled(f, 1, 80000);
+    assert_int_equal(journal_commits(f), 2);
+    end_window(f, 64);
+    append_settled(f, 1, 80000);
     assert_int_equal(journal_commits(f), 3);
     expect_survival(f);
 }
@@ -300,6 +331,7 @@ int main(void)
         cmocka_unit_test(a_shutdown_during_the_creation_leaves_no_journal),
         cmocka_unit_test(the_journal_leaves_most_of_the_free_space),
         cmocka_unit_test(medium_writes_skip_the_journal_at_a_high_rate),
+        cmocka_unit_test(writers_that_wait_for_small_commits_use_the_journal),
         cmocka_unit_test(the_creation_survives_a_fault_at_every_call),
         cmocka_unit_test(a_busy_segment_is_flushed_before_the_checkpoint),
     };

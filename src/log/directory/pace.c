@@ -7,6 +7,9 @@
 /* A sync of less than this costs about the same whatever its size. */
 #define GATHER_BYTES (UINT64_C(64) * 1024)
 
+/* A commit of this size keeps even a cloud disk busy while the next one fills. */
+#define WORTH_A_SYNC_BYTES (UINT64_C(256) * 1024)
+
 #define FEED_WAIT_MAX_MS 20
 #define GATHER_MAX_US    900
 
@@ -17,8 +20,18 @@ void logs_feed_delivered(struct logs *logs, struct logs_feed *feed, int64_t roun
     if (list_empty(&feed->link)) list_append(&logs->feeds, &feed->link);
 }
 
-void pace_ended(struct commit_pace *pace, int64_t started_us, int64_t now_us, bool contended)
+/* A second commit costs the device's latency once more, so a longer wait would gain nothing. */
+void pace_ended(struct commit_pace *pace,
+                struct log_directory *directory,
+                int64_t started_us,
+                int64_t now_us,
+                bool contended)
 {
+    int64_t wait_us = MIN(now_us - started_us, directory->device->latency_us) * 3 / 4;
+    bool pays_off =
+        io_device_is_slow(directory->device) && directory->logs->options.ack == LOG_ACK_SYNC;
+    released_writers_end_commit(&directory->writers,
+                                pays_off ? now_us + MIN(wait_us, FEED_WAIT_MAX_MS * 1000) : 0);
     *pace =
         (struct commit_pace){.started_us = started_us, .ended_us = now_us, .contended = contended};
 }
@@ -58,10 +71,10 @@ bool pace_gathers(const struct commit_pace *pace, const struct log_directory *di
     return io_now_us(io) < until_us && io_defer_input(io, until_us);
 }
 
-bool pace_waits(struct commit_pace *pace,
-                const struct log_directory *directory,
-                uint64_t bytes,
-                int64_t *until_ms)
+static bool awaits_writers(struct commit_pace *pace,
+                           const struct log_directory *directory,
+                           uint64_t bytes,
+                           int64_t *until_ms)
 {
     const struct logs *logs = directory->logs;
     int64_t took_us = pace->ended_us - pace->started_us;
@@ -71,6 +84,10 @@ bool pace_waits(struct commit_pace *pace,
     if (wait_ms > 0 && now_ms < *until_ms && logs->options.ack == LOG_ACK_SYNC && !logs->stopping &&
         awaits_feed(pace, directory, wait_ms))
         return true;
+    *until_ms = directory->writers.until_us / 1000 + 1;
+    if (!logs->stopping && bytes < WORTH_A_SYNC_BYTES &&
+        released_writers_are_due(&directory->writers, directory->unwritten_bytes > 0, logs->io))
+        return true;
 
     /* Producers are awaited while every turn appends more, at most for the time of one sync. The
      * event loop does not sleep meanwhile. */
@@ -79,4 +96,14 @@ bool pace_waits(struct commit_pace *pace,
     *until_ms = now_ms;
     return pace->contended && grew && bytes < GATHER_BYTES &&
            io_now_us(logs->io) < pace->ended_us + took_us;
+}
+
+bool pace_waits(struct commit_pace *pace,
+                struct log_directory *directory,
+                uint64_t bytes,
+                int64_t *until_ms)
+{
+    if (awaits_writers(pace, directory, bytes, until_ms)) return true;
+    released_writers_begin_commit(&directory->writers);
+    return false;
 }

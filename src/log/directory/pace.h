@@ -28,7 +28,12 @@ struct commit_pace {
     bool contended;               /* Appends were waiting when it ended. */
 };
 
-void pace_ended(struct commit_pace *pace, int64_t started_us, int64_t now_us, bool contended);
+/* A commit that acknowledges appends has ended. */
+void pace_ended(struct commit_pace *pace,
+                struct log_directory *directory,
+                int64_t started_us,
+                int64_t now_us,
+                bool contended);
 
 /* The next commit waits for no feed, and for no other shard, beyond this time. */
 int64_t pace_deadline_ms(const struct commit_pace *pace);
@@ -39,8 +44,8 @@ int64_t pace_deadline_ms(const struct commit_pace *pace);
 bool pace_gathers(const struct commit_pace *pace, const struct log_directory *directory);
 
 /* Whether the next commit, which has `bytes` so far, should wait. Then `*until_ms` is when to ask
- * again at the latest. */
+ * again at the latest. Otherwise the caller begins the commit. */
 bool pace_waits(struct commit_pace *pace,
-                const struct log_directory *directory,
+                struct log_directory *directory,
                 uint64_t bytes,
                 int64_t *until_ms);

@@ -368,11 +368,11 @@ static void producers_leave_room_for_followers_and_coordinators(void **state)
 }
 
 /* That count decides whether `auto` creates a journal on ext4 without one of its own. */
-static void a_commit_is_crowded_above_its_share_of_the_syncs(void **state)
+static void a_commit_of_several_files_is_crowded(void **state)
 {
     (void)state;
     struct parts parts;
-    struct log *logs[IO_SYNCS_AT_ONCE / PARTS + 1];
+    struct log *logs[2];
     rig_begin(&parts);
     start(&parts);
     for (size_t i = 0; i < ARRAY_SIZE(logs); i++) {
@@ -401,7 +401,7 @@ int main(void)
         cmocka_unit_test(metadata_log_not_asked_for),
         cmocka_unit_test(producers_leave_room_for_followers_and_coordinators),
         cmocka_unit_test(one_shard_uses_what_the_others_leave),
-        cmocka_unit_test(a_commit_is_crowded_above_its_share_of_the_syncs),
+        cmocka_unit_test(a_commit_of_several_files_is_crowded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -9,6 +9,11 @@
 /* A larger write fills its pages, so writing it twice would cost more than it saves. */
 #define JOURNALED_WRITE_BYTES_MAX (32U * 1024U)
 
+/* If commits are smaller than this on average although the rate is high, their latency limits the
+ * writers, and the bandwidth does not. It holds the five batches of a default Java producer. */
+#define SMALL_COMMIT_BYTES        (96U * 1024U)
+#define SMALL_COMMIT_BYTES_PER_MS (UINT64_C(4) * 1024)
+
 /* Above this rate the limit is lower, unless the device is short of operations. */
 #define BUSY_BYTES_PER_MS    (UINT64_C(16) * 1024)
 #define BUSY_WRITE_BYTES_MAX (8U * 1024U)
@@ -19,16 +24,21 @@
 /* So much of one segment is flushed before the next checkpoint. */
 #define EARLY_FLUSH_BYTES (512U * 1024U)
 
-bool log_journal_suits(const struct segment *segment, uint32_t size_bytes)
+static bool may_be_journaled(const struct segment *segment)
 {
     const struct log *log = segment->log;
-    if (size_bytes > JOURNALED_WRITE_BYTES_MAX || log->directory->full) return false;
+    if (log->directory->full) return false;
     /* The metadata log is read before any replay. A move copies only flushed records. */
     if (log->kind != LOG_KIND_REPLICA || log->state != LOG_READY || log->move != NULL) return false;
     /* A replay creates no file and leaves no gap. The first sync makes the file's name and its
      * earlier bytes durable. The next segment waits for the flush of one that is no longer active.
      */
     return segment->journal.file_synced && segment == log_active(log);
+}
+
+bool log_journal_suits(const struct segment *segment, uint32_t size_bytes)
+{
+    return size_bytes <= JOURNALED_WRITE_BYTES_MAX && may_be_journaled(segment);
 }
 
 bool log_journal_flushes_early(const struct segment *segment)
@@ -81,18 +91,22 @@ static void count_rate(struct log_journal *journal, const struct log_write *writ
     int64_t now_ms = io_now_ms(write->log->logs->io);
     int64_t elapsed_ms = now_ms - journal->window_started_ms;
     if (elapsed_ms >= BUSY_WINDOW_MS) {
-        journal->busy = journal->window_bytes / (uint64_t)elapsed_ms >= BUSY_BYTES_PER_MS;
+        uint64_t bytes_per_ms = journal->window_bytes / (uint64_t)elapsed_ms;
+        journal->busy = bytes_per_ms >= BUSY_BYTES_PER_MS;
+        journal->latency_bound =
+            bytes_per_ms >= SMALL_COMMIT_BYTES_PER_MS &&
+            journal->window_bytes < journal->window_commits * SMALL_COMMIT_BYTES;
         journal->window_started_ms = now_ms;
-        journal->window_bytes = 0;
+        journal->window_bytes = journal->window_commits = 0;
     }
     journal->window_bytes += write->size_bytes;
 }
 
-static bool exceeds_bandwidth(const struct log_write *write)
+static uint32_t write_bytes_max(const struct log_directory *directory)
 {
-    const struct log_directory *directory = write->log->directory;
-    return directory->journal->busy && write->size_bytes > BUSY_WRITE_BYTES_MAX &&
-           !lacks_operations(directory);
+    if (directory->journal->latency_bound) return SMALL_COMMIT_BYTES;
+    return directory->journal->busy && !lacks_operations(directory) ? BUSY_WRITE_BYTES_MAX
+                                                                    : JOURNALED_WRITE_BYTES_MAX;
 }
 
 static bool is_bypassed(const struct log_directory *directory)
@@ -101,7 +115,7 @@ static bool is_bypassed(const struct log_directory *directory)
                                io_now_ms(directory->logs->io));
 }
 
-/* On a device with enough operations, exceeds_bandwidth() keeps the journal from saturating. */
+/* On a device with enough operations, write_bytes_max() keeps the journal from saturating. */
 void log_journal_observe_backlog(struct log_directory *directory)
 {
     struct log_journal *journal = directory->journal;
@@ -122,6 +136,7 @@ void log_journal_observe_commit(struct log_directory *directory, uint32_t files,
 {
     struct log_journal *journal = directory->journal;
     struct journal_load commit = {files, bytes, logs_other_shards(directory->logs) + 1};
+    journal->window_commits++;
     journal->bypassed_commits += is_bypassed(directory);
     journal_bypass_observe_commit(&journal->member.ring->bypass, &journal->bypass_window, commit,
                                   io_now_ms(directory->logs->io));
@@ -173,7 +188,7 @@ static enum log_write_path add_entry(const struct log_write *write)
         .previous_bytes = segment->journal.last_batch_bytes,
         .previous_crc = segment->journal.last_batch_crc,
     };
-    if (exceeds_bandwidth(write) || !log_journal_suits(segment, write->size_bytes) ||
+    if (write->size_bytes > write_bytes_max(log->directory) || !may_be_journaled(segment) ||
         entry.previous_bytes == 0 || exceeds_ballast(log->directory) || is_bypassed(log->directory))
         return LOG_WRITE_DIRECT;
     const struct log_directory *directory = log->directory;

@@ -1,10 +1,11 @@
 /* time_query.c - see time_query.h.
  *
  * A query opens the log, loads the segments' largest timestamps, picks a segment, loads its
- * indexes, and scans it in a job. As in Kafka, only the first segment whose largest timestamp is at
- * least the requested one is searched. The exception is a segment that has this timestamp in a
- * batch without records, as a restore writes for a gap. A segment without timestamps, as in magic
- * 0, is passed over: Kafka takes its file's time, and then finds nothing. */
+ * indexes, and scans it: briefly in the page cache, and then in a job. As in Kafka, only the first
+ * segment whose largest timestamp is at least the requested one is searched. The exception is a
+ * segment that has this timestamp in a batch without records, as a restore writes for a gap. A
+ * segment without timestamps, as in magic 0, is passed over: Kafka takes its file's time, and then
+ * finds nothing. */
 #include "log/partition/time_query.h"
 
 #include <errno.h>
@@ -14,6 +15,10 @@
 #include "log/partition/lookup.h"
 #include "log/partition/loss/damage.h"
 #include "log/partition/segment_list.h"
+
+/* The event loop itself searches so many times in one millisecond or iteration, and so far. */
+#define CACHED_QUERIES_MAX 16U
+#define CACHED_BYTES_MAX   (96U * 1024U)
 
 struct query_work {
     struct log_query *query;
@@ -35,6 +40,7 @@ struct query_work {
     bool searches_on;
     bool watching;
     bool over_budget;
+    bool cached;     /* The scan runs on the event loop. Only a match counts. */
     uint64_t budget; /* For decompression. The job moves to a compute thread for more. */
 };
 
@@ -70,7 +76,7 @@ static void query_done(struct log_query *query, int result)
     query->done(query);
 }
 
-/* ---- the scan, in a job ---------------------------------------------------------------------- */
+/* ---- the scan -------------------------------------------------------------------------------- */
 
 static int query_search_batch(struct log_query *query,
                               struct scan *scan,
@@ -117,12 +123,15 @@ static int64_t query_run(struct io *io, void *argument)
     struct log_query *query = argument;
     struct query_work *work = query->work;
     struct scan scan;
-    scan_begin(&scan, io, &work->memory.mem, SCAN_WINDOW_LARGE);
+    scan_begin(&scan, io, &work->memory.mem, SCAN_WINDOW_SEEK);
+    scan.cached = work->cached;
+    uint32_t end_bytes = work->end_bytes;
+    if (work->cached) end_bytes = MIN(end_bytes, work->from_bytes + CACHED_BYTES_MAX);
     struct compress_work compress;
     compress_work_init(&compress, &work->memory.mem);
     compress_work_budget(&compress, work->budget);
     int64_t expect_offset = work->expect_offset;
-    scan_seek(&scan, work->file->file, work->from_bytes, work->end_bytes);
+    scan_seek(&scan, work->file->file, work->from_bytes, end_bytes);
     struct scan_offsets offsets = work->offsets;
     offsets.indexed = work->from_offset;
     bool at_entry = work->from_offset >= 0;
@@ -136,7 +145,8 @@ static int64_t query_run(struct io *io, void *argument)
             result = scan_failure(&scan);
         } else if (wrong_entry ||
                    (next == SCAN_BATCH && query_index_is_wrong(work, &scan.header))) {
-            scan_seek(&scan, work->file->file, 0, work->end_bytes); /* Without the index. */
+            if (work->cached) break;
+            scan_seek(&scan, work->file->file, 0, end_bytes); /* Without the index. */
             offsets = work->offsets;
         } else {
             result =
@@ -148,6 +158,34 @@ static int64_t query_run(struct io *io, void *argument)
     compress_work_free(&compress);
     scan_end(&scan);
     return result;
+}
+
+/* The trip to another thread would take longer than this search. */
+static bool query_finds_in_cache(struct log_query *query)
+{
+    struct query_work *work = query->work;
+    struct logs *logs = query->log->logs;
+    if (logs->cached_queries_ms != io_now_ms(logs->io)) logs->cached_queries = 0;
+    logs->cached_queries_ms = io_now_ms(logs->io);
+    if (logs->cached_queries == CACHED_QUERIES_MAX) return false;
+    logs->cached_queries++;
+    work->budget = COMPRESS_BUDGET_INLINE / CACHED_QUERIES_MAX;
+    work->cached = true;
+    bool found = query_run(logs->io, query) == LOG_OK && !work->over_budget;
+    work->cached = false;
+    return found;
+}
+
+static void query_scanned(struct log_query *query, int result)
+{
+    const struct query_work *work = query->work;
+    if (result == LOG_E_DAMAGED || disk_is_unreadable(result))
+        log_suspect(query->log, work->offsets.least);
+    /* No CRC covers the epoch in the batch. */
+    if (result == LOG_OK && work->trusts_epochs && query->leader_epoch != -1 &&
+        log_epoch_at(query->log, query->offset) >= 0)
+        query->leader_epoch = log_epoch_at(query->log, query->offset);
+    query_done(query, result);
 }
 
 static void query_step(struct log_query *query);
@@ -172,13 +210,7 @@ static void query_ran(struct io_op *op)
         query_step(query);
         return;
     }
-    if (op->result == LOG_E_DAMAGED || disk_is_unreadable(op->result))
-        log_suspect(query->log, work->offsets.least);
-    /* No CRC covers the epoch in the batch. */
-    if (op->result == LOG_OK && work->trusts_epochs && query->leader_epoch != -1 &&
-        log_epoch_at(query->log, query->offset) >= 0)
-        query->leader_epoch = log_epoch_at(query->log, query->offset);
-    query_done(query, (int)op->result);
+    query_scanned(query, (int)op->result);
 }
 
 /* ---- choosing a segment and a position ------------------------------------------------------- */
@@ -286,10 +318,15 @@ static void query_step(struct log_query *query)
     work->searched_end = segment->written_end;
     work->max_timestamp_ms = segment->max_time.max_timestamp_ms;
     memory_share(&work->memory, log->logs->mem, 0);
+    if (query_finds_in_cache(query)) {
+        query_scanned(query, LOG_OK);
+        return;
+    }
     work->budget = COMPRESS_BUDGET_INLINE;
     query->op.done = query_ran;
     log->logs->in_flight++;
-    log_directory_job(log->directory, &query->op, query_run, query);
+    query->op.disk = (uint8_t)log->directory->index;
+    io_compute(log->logs->io, &query->op, IO_COMPUTE_READ, query_run, query);
 }
 
 void log_query_start(struct log_query *query)

@@ -99,6 +99,7 @@ void log_write_put(struct log_write *write, struct buf *buf, struct iovec piece,
     write->size_bytes += (uint32_t)piece.iov_len;
     log->directory->unwritten_bytes += piece.iov_len;
     write->offset_end = offset_end;
+    released_writers_appended(&log->directory->writers, log->logs->io);
     if (list_empty(&log->ready)) list_append(&log->logs->queues->ready, &log->ready);
 }
 

@@ -18,6 +18,7 @@
 #include "log/shard/backpressure.h"
 #include "log/shard/last_writer.h"
 #include "log/shard/missing.h"
+#include "log/shard/released_writers.h"
 #include "log/shard/removal_queue.h"
 
 /* On a full disk, coordinators leave this much space to the metadata log. */
@@ -85,6 +86,7 @@ struct log_directory {
     bool ballast_busy;      /* Such an attempt is running, and writes wait for it. */
 
     struct backpressure backpressure;
+    struct released_writers writers;
     struct io_device *device;
     struct checkpoint_requests checkpoints;
     struct log_missing missing;
@@ -156,6 +158,9 @@ struct logs {
     bool retry;              /* Something lacked descriptors or memory: run the next turn soon. */
     int64_t started_ms;      /* Monotonic. */
     int64_t next_warning_ms; /* Monotonic: repeated warnings are suppressed until then. */
+    /* Searches by timestamp that the event loop has made itself, and at which monotonic time. */
+    uint32_t cached_queries;
+    int64_t cached_queries_ms;
     struct changed_offsets changed;
     struct log_space space;
     struct logs_limits *limits;
