@@ -20,10 +20,14 @@ import org.apache.kafka.common.serialization.*;
  *   stream SECONDS RATE         one producer, one consumer; latency is end to end; RATE 0 is unlimited
  *   share SECONDS RATE          the same with 100 share consumers
  *   produce SECONDS PRODUCERS   producers without a rate limit, and no consumer; latency is that of the acknowledgement
+ *   send SECONDS RATE           one producer and no consumer; latency is that of the acknowledgement
+ *   commit-sync SECONDS         a group member reads the first partition and commits after each record
+ *   commit-async SECONDS        the same with commitAsync
+ *   look-up SECONDS             finds the offsets of random timestamps in the first partition, one at a time
  *   transact SECONDS PRODUCERS  ten records to three partitions per transaction; latency is that of the commit
  */
 public class Load {
-    static final int RECORD_BYTES = 1024, PRODUCE_RECORD_BYTES = 1000, SHARE_CONSUMERS = 100;
+    static final int RECORD_BYTES = 1024, PRODUCE_RECORD_BYTES = 1000, SHARE_CONSUMERS = 100, PENDING_COMMITS_MAX = 2000;
     static final Properties common = new Properties();
     static final Recorder latencies = new Recorder(3);
     static final AtomicLong unread = new AtomicLong();
@@ -31,6 +35,8 @@ public class Load {
     static final List<Thread> consumers = new ArrayList<>();
     static final byte[] noise = new byte[64 * RECORD_BYTES];
     static Producer<byte[], byte[]> plain;
+    static KafkaConsumer<byte[], byte[]> member;
+    static long firstMs, lastMs;
     static String topic;
     static volatile boolean closing;
 
@@ -123,6 +129,69 @@ public class Load {
         for (Thread thread : threads) thread.join();
     }
 
+    /** Latency counts from the call of send(), because the thread wakes later than it is due. */
+    static void send(long durationNs, int rate) {
+        if (plain == null) plain = new KafkaProducer<>(config(Map.of()));
+        long start = System.nanoTime();
+        for (long n = 0, due; (due = n * 1_000_000_000 / rate) < durationNs; n++) {
+            LockSupport.parkNanos(start + due - System.nanoTime());
+            long sent = System.nanoTime();
+            plain.send(new ProducerRecord<>(topic, value(n, PRODUCE_RECORD_BYTES)), (result, error) -> {
+                exitOn(error);
+                latencies.recordValue(System.nanoTime() - sent);
+            });
+        }
+        plain.flush();
+    }
+
+    /** Returns when every commit has been acknowledged. The client would queue any number of asynchronous ones. */
+    static void commit(long durationNs, boolean async) {
+        var partition = new TopicPartition(topic, 0);
+        if (member == null) {
+            member = new KafkaConsumer<>(config(Map.of("group.id", topic, "enable.auto.commit", false, "auto.offset.reset", "earliest")));
+            member.subscribe(List.of(topic));
+            while (member.assignment().isEmpty()) member.poll(Duration.ofMillis(10));
+        }
+        var pending = new AtomicLong();
+        for (long end = System.nanoTime() + durationNs; System.nanoTime() < end; ) {
+            if (member.currentLag(partition).orElse(1) == 0) member.seek(partition, 0);
+            for (var record : member.poll(Duration.ofMillis(10))) {
+                var offsets = Map.of(partition, new OffsetAndMetadata(record.offset() + 1));
+                long sent = System.nanoTime();
+                OffsetCommitCallback done = (committed, error) -> {
+                    exitOn(error);
+                    latencies.recordValue(System.nanoTime() - sent);
+                    pending.decrementAndGet();
+                };
+                if (pending.incrementAndGet() < PENDING_COMMITS_MAX && async) {
+                    member.commitAsync(offsets, done);
+                } else {
+                    member.commitSync(offsets);
+                    done.onComplete(offsets, null);
+                }
+            }
+        }
+        member.commitSync();
+    }
+
+    static void lookUp(long durationNs) {
+        var partition = new TopicPartition(topic, 0);
+        if (member == null) {
+            member = new KafkaConsumer<>(config(Map.of()));
+            member.assign(List.of(partition));
+            firstMs = member.offsetsForTimes(Map.of(partition, 0L)).get(partition).timestamp();
+            member.seek(partition, member.endOffsets(List.of(partition)).get(partition) - 1);
+            lastMs = member.poll(Duration.ofSeconds(30)).iterator().next().timestamp();
+            member.unsubscribe();
+            member.endOffsets(List.of(partition)); // It waits behind the last Fetch.
+        }
+        for (long now, end = System.nanoTime() + durationNs; (now = System.nanoTime()) < end; ) {
+            long wantedMs = ThreadLocalRandom.current().nextLong(firstMs, lastMs + 1);
+            if (member.offsetsForTimes(Map.of(partition, wantedMs)).get(partition).timestamp() < wantedMs) throw new AssertionError("an early record");
+            latencies.recordValue(System.nanoTime() - now);
+        }
+    }
+
     static void transact(long durationNs, int producers) throws InterruptedException {
         while (transactional.size() < producers) {
             var producer = new KafkaProducer<byte[], byte[]>(config(Map.of("transactional.id", "load-" + transactional.size())));
@@ -149,6 +218,7 @@ public class Load {
         closing = true;
         for (Thread thread : consumers) thread.join();
         if (plain != null) plain.close();
+        if (member != null) member.close();
         transactional.forEach(Producer::close);
         unlimited.forEach(Producer::close);
         consumers.clear();
@@ -157,6 +227,7 @@ public class Load {
         common.clear();
         unread.set(0);
         plain = null;
+        member = null;
         closing = false;
     }
 
@@ -177,6 +248,9 @@ public class Load {
                 }
                 case "close" -> close();
                 case "produce" -> produce(nanoseconds(words[1]), Integer.parseInt(words[2]));
+                case "send" -> send(nanoseconds(words[1]), Integer.parseInt(words[2]));
+                case "commit-sync", "commit-async" -> commit(nanoseconds(words[1]), words[0].equals("commit-async"));
+                case "look-up" -> lookUp(nanoseconds(words[1]));
                 case "transact" -> transact(nanoseconds(words[1]), Integer.parseInt(words[2]));
                 default -> stream(nanoseconds(words[1]), Integer.parseInt(words[2]), words[0].equals("share"));
             }

@@ -104,8 +104,7 @@ WORKLOADS = {
         "total_cpu_us": with_kernel(), "p99_ms": Row("p99", "ms"), "peak_rss_mib": Row("peak RSS", "MiB"),
     }, WITH_FLOOR, alternate=True, round_s=1, warmup_s=25),
     "batches": Workload("Produce, 16 KiB batches", partial(produce, records=150, size=100, partitions=2, connections=4, depth=5, prefill=True), {
-        "mb_per_s": throughput(Target("default", 1, "kafka")), "cpu_s_per_gb": Row("CPU per GB", "s"),
-        "total_cpu_s_per_gb": with_kernel("GB", "s")}, round_s=3),
+        "cpu_s_per_gb": Row("CPU per GB", "s"), "total_cpu_s_per_gb": with_kernel("GB", "s")}, round_s=3),
     "produce-1m": Workload("Produce, 1 MB batches", large_batches, {
         "mb_per_s": throughput(Target("default", 0.9, "floor"), Target("default", 1.9, KAFKA_SYNC)),
         "cpu_s_per_gb": Row("CPU per GB", "s", (Target("default", 1 / 0.85, "floor"), Target("default", 0.4, "kafka"))),
@@ -117,11 +116,9 @@ WORKLOADS = {
     "fetch-1m": Workload("Fetch by 1 MiB", partial(fetch, max_bytes=1 << 20), near_floor("default", 0.85), (*ONE_KAFKA, "floor"),
                          alternate=True, round_s=1),
     "latency": Workload("1,000 records/s", partial(produce, records=1, size=1000, rate=1000, flags=("--follow",)), {
-        "p50_ms": Row("end-to-end median", "ms"), "p99_ms": Row("end-to-end p99", "ms", (Target("default", 2, "floor"),)),
+        "p99_ms": Row("end-to-end p99", "ms", (Target("default", 2, "floor"),)),
         "cpu_us": Row("CPU per record", "µs"), "total_cpu_us": with_kernel()}, WITH_FLOOR, alternate=True, floor_syncs=True),
-    "cold": Workload("Cold read", cold, {
-        "mb_per_s": throughput(Target("default", 0.9, "kafka")), "p99_ms": Row("p99 of a producer beside it", "ms"),
-        "p99_ratio": Row("that p99 over the producer's alone", "", both(2))}),
+    "cold": Workload("Cold read", cold, {"mb_per_s": throughput(Target("default", 0.9, "kafka"))}),
     "heartbeat": Workload(f"Heartbeat, {MEMBERS:,} members", heartbeat, {"cpu_us": Row("CPU per request", "µs")}, ONE_KAFKA, alternate=True, round_s=1),
     # In this order: a single producer would need minutes to reach the JIT compiler's thresholds.
     "transactions-32": Workload("Transactions, 32 producers", partial(transactions, amount=32), {

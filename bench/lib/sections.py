@@ -22,13 +22,16 @@ def in_order(rows: list[list[str]], label_count: int) -> list[list[str]]:
 
 
 class Section:
-    """Prints a table row by row. If it publishes, each row replaces the stored one with the same labels, and all rows of another origin."""
+    """Prints a table row by row. If it publishes, each row replaces the stored one with the same labels, and all rows of another origin.
 
-    def __init__(self, name: str, header: list[str], publish: bool) -> None:
+    The `unpublished` columns follow the others, and are only printed.
+    """
+
+    def __init__(self, name: str, header: list[str], publish: bool, unpublished: list[str] | None = None) -> None:
         if publish and (reason := kafka.available()):
             raise SystemExit(f"Apache Kafka is not available ({reason}); leave out --publish")
         self.name, self.header, self.origin = name, header, provenance.of_run() if publish else None
-        print(tables.table(header, []), flush=True)
+        print(tables.table([*header, *(unpublished or [])], []), flush=True)
 
     def show(self, labels: list[str], figures: list[str]) -> None:
         print(f"| {' | '.join([*labels, *figures])} |", flush=True)
@@ -41,7 +44,7 @@ class Section:
             sections = tables.load_sections()
             stored = sections.get(self.name, {})
             kept = [] if provenance.differences(stored, self.origin) or stored["header"] != self.header else stored["rows"]
-            rows = list({tuple(row[:len(labels)]): row for row in [*kept, [*labels, *figures]]}.values())
+            rows = list({tuple(row[:len(labels)]): row for row in [*kept, [*labels, *figures][:len(self.header)]]}.values())
             sections[self.name] = {**self.origin, "header": self.header, "rows": in_order(rows, len(labels))}
             tables.SECTIONS.write_text(json.dumps(sections, indent=1, ensure_ascii=False) + "\n")
             tables.write_documents(tables.load())

@@ -30,12 +30,13 @@ HEADLINE_SERVERS = [server for pair in EQUAL_DURABILITY for server in pair]
 NO_RESULTS = "No figures are recorded. `./dev bench` measures them."
 ORIGIN = "Measured on {date} with the {build} build of revision {revision}; {kafka}; {machine}."
 HEADLINES = [("start", "start_ms"), ("single", "peak_rss_mib"), ("single", "total_cpu_us"), ("replication-tls-light", "total_cpu_us"),
-             ("produce-1m", "mb_per_s"), ("produce-1m-paced", "p99_ms"), ("latency", "p50_ms")]
+             ("produce-1m", "mb_per_s"), ("produce-1m-paced", "p99_ms")]
 # For each row of the README that comes from a section: its title, and the section's name, row and columns.
 CLOUD_PRODUCERS = ("Simulated cloud disk, four Java producers: throughput, MB/s", "cloud", "Four Java producers", ["MB/s"])
 SECTION_HEADLINES = [("Simulated cloud disk, 16 KiB batches: throughput, MB/s", "cloud", "16 KiB batches", ["MB/s"]), CLOUD_PRODUCERS,
                      ("Failover after `kill -9` of a broker: pause of a Java / librdkafka producer, s", "failover", "`kill -9` of a broker",
                       ["Java", "librdkafka"])]
+CLIENT_HEADLINES = ["Producer tool, 1 partition, records/s", "End-to-end latency tool, mean, ms"]  # Rows of `./dev bench clients`.
 # The columns of sections that compare at equal durability: the section, the column, and whether higher is better.
 SECTION_FIGURES = [("cloud", "MB/s", True), ("file systems", "MB/s", True), ("file systems", "p99, ms", False)]
 SECTION_TITLES = {"cloud": "Simulated cloud disk", "file systems": "1 MB batches"}
@@ -255,10 +256,19 @@ def section_headlines(sections: Json) -> Iterator[list[str]]:
                      for server in HEADLINE_SERVERS)]
 
 
+def client_headlines(sections: Json) -> Iterator[list[str]]:
+    """CLIENT_HEADLINES, and every row in which Kafka beats `replicated`."""
+    for label, default, _, replicated, kafka, *_ in sections.get("clients", {}).get("rows", ()):
+        higher, ours, theirs = not label.endswith(", ms"), value_of(replicated) or 0, value_of(kafka) or 0
+        if label in CLIENT_HEADLINES or (ours < theirs if higher else ours > theirs):
+            yield [label, BETTER[higher], default, "not run", replicated, kafka]
+
+
 def headlines(results: Json) -> str:
     lines = [[title(name, key), BETTER[WORKLOADS[name].rows[key].higher_is_better],
               *(cell(results, name, key, server, with_range=False) for server in HEADLINE_SERVERS)] for name, key in headline_rows(results)]
-    text = table(["Figure", "Better", *(COLUMNS[server] for server in HEADLINE_SERVERS)], [*lines, *section_headlines(load_sections())])
+    text = table(["Figure", "Better", *(COLUMNS[server] for server in HEADLINE_SERVERS)],
+                 [*client_headlines(load_sections()), *lines, *section_headlines(load_sections())])
     return (f"{text}\n\n"
             f"Dohle's {results['build']} build; {results['kafka']}, untuned, with a 1 GiB heap; nodes and clients share {results['machine']}."
             + "\nA figure with † has a [caveat](docs/performance.md#results)." * ("†" in text))
