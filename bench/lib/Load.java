@@ -153,9 +153,11 @@ public class Load {
             while (member.assignment().isEmpty()) member.poll(Duration.ofMillis(10));
         }
         var pending = new AtomicLong();
-        for (long end = System.nanoTime() + durationNs; System.nanoTime() < end; ) {
+        boolean hasRecords = false; // After a seek, the first ones may wait behind a Fetch at the end of the log.
+        for (long end = System.nanoTime() + durationNs; !hasRecords || System.nanoTime() < end; ) {
             if (member.currentLag(partition).orElse(1) == 0) member.seek(partition, 0);
             for (var record : member.poll(Duration.ofMillis(10))) {
+                hasRecords = true;
                 var offsets = Map.of(partition, new OffsetAndMetadata(record.offset() + 1));
                 long sent = System.nanoTime();
                 OffsetCommitCallback done = (committed, error) -> {

@@ -28,7 +28,7 @@ from servers import BASELINE, Server, Setup
 from workloads import PROGRAMS, Load
 
 SERVERS = ["default", "replicated", "kafka"]
-HEADER = ["Figure", "Dohle default", "Bound of its syncs", "Dohle `replicated`", "Kafka default", "Ratio of defaults"]
+HEADER = ["Figure", "Dohle default", "Limit set by syncs", "Dohle `replicated`", "Kafka default", "Ratio of defaults"]
 IN_FLIGHT = 5  # The producer's max.in.flight.requests.per.connection.
 SYNC_SAMPLES = 200
 
@@ -130,7 +130,7 @@ def started(options: argparse.Namespace, on_cloud_disk: bool) -> Iterator[dict[s
 def parse(words: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev bench clients", description=__doc__)
     parser.add_argument("rows", nargs="*", metavar="ROW", help=f"{', '.join(ROWS)} (default: all)")
-    parser.add_argument("--servers", nargs="+", choices=SERVERS, default=SERVERS)
+    parser.add_argument("--servers", nargs="+", choices=SERVERS, default=SERVERS, help="Dohle in one of its two modes, or Kafka; put the rows first")
     parser.add_argument("--baseline", metavar="PATH", help="also measure another Dohle program in its default mode")
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="a setting for all servers")
     parser.add_argument("--seconds", type=float, default=2, help="length of a round (default: 2)")
@@ -143,7 +143,7 @@ def parse(words: list[str]) -> argparse.Namespace:
     if unknown := [name for name in options.rows if name not in ROWS]:
         parser.error(f"unknown row {unknown[0]}")
     if not (0 < options.seconds <= 10 and options.rounds > 0 and 0 <= options.warmup <= 600):
-        parser.error("--seconds must be up to 10, --warmup up to 600, and --rounds positive")
+        parser.error("--seconds must be above 0 and at most 10, --warmup from 0 to 600, and --rounds positive")
     if options.baseline and not (Path(options.baseline).is_file() and os.access(options.baseline, os.X_OK)):
         parser.error(f"{options.baseline} is not a program")
     if any("=" not in word for word in options.set):
@@ -158,6 +158,8 @@ def parse(words: list[str]) -> argparse.Namespace:
 def main(words: list[str]) -> int:
     options = parse(words)
     builds.make(PROGRAMS[0], *[cloud.DISK] * any(ROWS[name].on_cloud_disk for name in options.rows))
+    if unknown := servers.unknown_setting([word.partition("=")[0] for word in options.set]):
+        raise SystemExit(f"unknown setting {unknown}; see dohle config list")
     with guard.Guard():
         section = sections.Section("clients", HEADER, options.publish, ["Baseline"] * bool(options.baseline))
         for on_cloud_disk in (False, True):
