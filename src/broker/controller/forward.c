@@ -43,6 +43,16 @@ static bool validates_configs(const struct request *request)
            !raft_sole_voter(node_of(request->shard)->process->raft);
 }
 
+/* With several voters, a new controller would get every waiting request again. A broker's configs
+ * are validated against those that are committed. */
+static bool may_share_commit(const struct request *request, const void *in)
+{
+    int16_t key = request->api->key;
+    if (!raft_sole_voter(node_of(request->shard)->process->raft)) return false;
+    return (key != API_ALTER_CONFIGS && key != API_INCREMENTAL_ALTER_CONFIGS) ||
+           !forward_configs_name_a_broker(in);
+}
+
 void controller_forward(struct request *request,
                         const void *in,
                         void (*finish)(struct request *request, void *response))
@@ -64,7 +74,7 @@ void controller_forward(struct request *request,
         .arrived_ms = request->arrived_ms,
         .client = request,
         .forwarded = request->listener->kind == WIRE_BROKER,
-        .applies = true,
+        .applies = may_share_commit(request, in),
         .done = forwarded_done,
     };
     if (validates_configs(request) &&

@@ -74,6 +74,18 @@ static struct cluster_verdict validate(struct controller_call *call,
                                            resource);
 }
 
+bool forward_configs_name_a_broker(const void *request)
+{
+    struct alter_configs_request in;
+    memcpy(&in, request, sizeof(in));
+    for (int32_t i = 0; i < in.resources.count; i++) {
+        config_resource named;
+        memcpy(&named, &in.resources.items[i], sizeof(named));
+        if (named.resource_type == IMAGE_RESOURCE_BROKER) return true;
+    }
+    return false;
+}
+
 struct forward_configs *forward_configs_split(struct controller_call *call)
 {
     struct alter_configs_request in;

@@ -5,6 +5,9 @@
 
 struct forward_configs;
 
+/* Whether the request, of either API, has a resource of the type BROKER. */
+bool forward_configs_name_a_broker(const void *request);
+
 /* Validate the broker resources of a client's call, and replace `call->in` with the resources that
  * remain. The result is in the call's arena; NULL without memory. */
 MUST_USE struct forward_configs *forward_configs_split(struct controller_call *call);

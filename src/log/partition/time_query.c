@@ -325,8 +325,7 @@ static void query_step(struct log_query *query)
     work->budget = COMPRESS_BUDGET_INLINE;
     query->op.done = query_ran;
     log->logs->in_flight++;
-    query->op.disk = (uint8_t)log->directory->index;
-    io_compute(log->logs->io, &query->op, IO_COMPUTE_READ, query_run, query);
+    log_directory_job(log->directory, &query->op, query_run, query);
 }
 
 void log_query_start(struct log_query *query)

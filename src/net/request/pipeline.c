@@ -21,6 +21,9 @@ _Static_assert(NET_PIPELINE_MAX <= UINT16_MAX, "a connection counts its requests
 #define PART_OVERHEAD_BYTES 1024U
 #define SLOT_REQUESTS_MAX   256U
 
+/* For so long after a mute, a connection pipelines only Produce requests. */
+#define THROTTLED_MS 1000
+
 /* Up to NET_PIPELINE_MIN requests may always start while the node's take less than this. */
 #define SHALLOW_ROOM_MIN_BYTES (UINT64_C(2) * 1024 * 1024)
 
@@ -61,7 +64,9 @@ static bool may_deepen(const struct connection *connection, struct view frame)
     bool quotas = shard->runtime->charging == SHARD_CHARGE_TIME;
     uint64_t bytes = last->pipelined_bytes + last->frame_bytes + frame.size -
                      connection_first_request(connection)->pipelined_bytes;
-    if (connection->request_count >= NET_PIPELINE_MAX || (quotas && connection->muted_ms > 0))
+    if (connection->request_count >= NET_PIPELINE_MAX) return false;
+    if (quotas && connection->muted_ms > 0 &&
+        runtime_api_has(shard, last->api->key, NET_API_PIPELINED))
         return false;
     if (last->deep_parts > 0 &&
         shard->requests->deep_requests[last->deep_slot] >= SLOT_REQUESTS_MAX)
@@ -70,19 +75,27 @@ static bool may_deepen(const struct connection *connection, struct view frame)
            used_bytes(shard) < limit_bytes(shard) / 2;
 }
 
+/* The mutes of requests that are in flight together overlap, and each has an upper limit. */
+static bool was_just_throttled(const struct connection *connection)
+{
+    return connection->muted_ms > 0 &&
+           io_now_ms(connection->shard->io) < connection->muted_until_ms + THROTTLED_MS;
+}
+
 /* Requests that are applied at once may share a trip to another shard, which handles them in order.
  * With quotas, each waits for the one before it, which may throttle the connection. */
 static bool keeps_order(const struct connection *connection, int16_t key)
 {
     const struct shard *shard = connection->shard;
     int16_t last_key = connection_last_request(connection)->api->key;
+    if (key == last_key && runtime_api_has(shard, key, NET_API_PIPELINED)) return true;
+    if (was_just_throttled(connection)) return false;
     if (key != last_key)
         return connection->unapplied_count == 0 &&
                runtime_api_has(shard, key, NET_API_FOR_COORDINATOR) &&
                runtime_api_has(shard, last_key, NET_API_FOR_COORDINATOR);
-    uint8_t flags = shard->runtime->handlers[key]->flags;
-    return flags & NET_API_PIPELINED || connection->unapplied_count == 0 ||
-           (flags & NET_API_PIPELINED_WITHOUT_QUOTAS &&
+    return connection->unapplied_count == 0 ||
+           (runtime_api_has(shard, key, NET_API_PIPELINED_WITHOUT_QUOTAS) &&
             connection->unapplied_count < NET_PIPELINE_MIN &&
             shard->runtime->charging == SHARD_CHARGE_NOTHING);
 }
@@ -115,6 +128,16 @@ static void count_waiting(struct request *request, size_t size_bytes)
     uint32_t bytes = (uint32_t)MIN(size_bytes, (size_t)(UINT32_MAX - request->waiting_bytes));
     request->waiting_bytes += bytes;
     request->shard->requests->waiting_bytes += bytes;
+}
+
+void pipeline_count_waiting(struct request *request)
+{
+    size_t bytes = request->arena.used_bytes;
+    for (const struct request_attachment *each = request->attachments; each != NULL;
+         each = each->next)
+        bytes += each->size_bytes;
+    if (request->frame == REQUEST_FRAME_KEPT && bytes > request->waiting_bytes)
+        count_waiting(request, bytes - request->waiting_bytes);
 }
 
 /* The subrequest's response comes after this message, so the parent is alive. */

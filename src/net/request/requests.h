@@ -137,6 +137,8 @@ static inline void pipeline_remove(struct request *request)
     connection->unapplied_count -= !request->applied;
 }
 
+/* Count the memory of a completed request that waits behind another. */
+void pipeline_count_waiting(struct request *request);
 /* Mark a queued request as applied, and let the next one try to start. */
 void pipeline_advance(struct request *request);
 /* Count a decoded Produce request beyond NET_PIPELINE_MIN, and release one with `deep_parts`. */

@@ -2,20 +2,23 @@
 import contextlib
 import select
 import sys
+import time
 from pathlib import Path
 
 import batches
 import holds
+import kmsg
 import pytest
 import topic_calls
 from dohle import Node, until
 from kmsg import Connection
+from nodes import Cluster
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "share"))
 from members import ACCEPT, SETTINGS, Client, Group, Member, begin, errors
 
 COUNT = 60  # More than the 25 that a connection may always have in flight.
-TOPIC, GROUP, CLUSTER = 2, 3, 4
+TOPIC, GROUP, CLUSTER, BROKER = 2, 3, 4, 4
 ALTER, ALL, DENY, ALLOW = 7, 2, 2, 3
 CLUSTER_AUTHORIZATION_FAILED = 31
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true"}
@@ -162,6 +165,97 @@ def test_requests_to_the_controller(server):
 def test_an_acl_applies_to_the_request_behind_it(server):
     responses = server.in_one_sync([create_acl(CLUSTER, "kafka-cluster", ALTER, DENY), create_acl(GROUP, "g", ALL, ALLOW)], "__cluster_metadata", 1)
     assert errors(responses) == [0, CLUSTER_AUTHORIZATION_FAILED]
+
+
+def test_a_broker_config_is_validated_after_the_one_before_it(server):
+    calls = [("IncrementalAlterConfigs", 1, {"Resources": [{"ResourceType": BROKER, "ResourceName": "", "Configs": [{"Name": name, "Value": value}]}]})
+             for name, value in (("max.connections.per.ip.overrides", "127.0.0.1:1000,[::1]:1000"), ("max.connections.per.ip", "0"))]
+    assert errors(server.in_one_sync(calls, "__cluster_metadata", 1)) == [0, 0]
+
+
+def test_a_transaction_ends_only_when_its_offsets_are_durable(server):
+    producer = begin(server.client, "txn", "t")
+    assert producer.commit_offset(0) == 0
+    before = server.batch_count("__transaction_state")
+    with Connection(server.node.port) as connection:
+        with server.files.syncs("*/__consumer_offsets-*") as hold:
+            connection.send("TxnOffsetCommit", 5, {**producer.identity(), "GroupId": "t", "Topics": commit("t", 2)[2]["Topics"]})
+            connection.send("EndTxn", 5, {**producer.identity(), "Committed": True})
+            hold.wait()
+            for _ in range(20):  # Each trip gives the node time to start the EndTxn.
+                server.client.ask("ApiVersions", 0, {})
+            assert server.batch_count("__transaction_state") == before
+        assert not any(errors([connection.receive(), connection.receive()]))
+    until(lambda: producer.state() == "CompleteCommit", "the markers")
+    assert server.client.offset("t", "t") == (0, 2)
+
+
+def test_responses_that_wait_behind_a_sync_count_as_memory(tmp_path, monkeypatch):
+    """The commits name no partition, so they are answered at once. Each response takes far more memory than its request."""
+    files = holds.Files(tmp_path / "holds")
+    for name, value in files.environment.items():
+        monkeypatch.setenv(name, value)
+    with Node({"dohle.shards": 1, "dohle.journal.enable": "false", "offsets.commit.timeout.ms": 600000, "queued.max.request.bytes": 16 << 20,
+               "socket.request.max.bytes": 8 << 20}) as node, Connection(node.port) as connection:
+        client = Client(node.port)
+        client.create("t")
+        client.coordinator(0, "g")
+        assert errors(client.ask(*commit("g", 0))) == [0]
+        request = kmsg.request_bytes("OffsetCommit", 8, {"GroupId": "g", "Topics": [{"Name": "x", "Partitions": []}] * 500}, 1, "test")
+        before = peak_mib(node)
+        with files.syncs():
+            connection.send(*commit("g", 1))
+            connection.socket.settimeout(1)
+            with pytest.raises(TimeoutError):  # The node stops reading.
+                connection.socket.sendall((len(request).to_bytes(4, "big") + request) * 30000)
+            assert peak_mib(node) - before < 32
+
+
+def peak_mib(node):
+    return int(Path(f"/proc/{node.process.pid}/status").read_text().partition("VmHWM:")[2].split()[0]) / 1024
+
+
+def test_a_throttled_connection_gets_one_request_at_a_time_until_that_ends(server):
+    def set_quota(value):
+        entry = {"Entity": [{"EntityType": "client-id", "EntityName": "member"}], "Ops": [{"Key": "request_percentage", "Value": value}]}
+        assert errors(server.client.ask("AlterClientQuotas", 1, {"Entries": [entry]})) == [0]
+
+    with Connection(server.node.port) as connection:
+        connection.client = "member"
+        set_quota(0.0001)
+        until(lambda: connection.ask(*commit("a", 1))["ThrottleTimeMs"], "a throttled response")
+        before = server.batch_count("__consumer_offsets")
+        for offset in range(3):
+            connection.send(*commit("a", offset))
+        assert connection.receive()["ThrottleTimeMs"] and server.batch_count("__consumer_offsets") < before + 3
+        set_quota(1000.0)
+        assert not any(errors([connection.receive(), connection.receive()]))
+        before = server.batch_count("__consumer_offsets")
+        time.sleep(2.1)  # The last mute, and the second after it.
+        with server.files.syncs():
+            for offset in range(COUNT):
+                connection.send(*commit("a", offset))
+            until(lambda: server.batch_count("__consumer_offsets") == before + COUNT, "all commits")
+
+
+def test_requests_to_one_of_several_voters_take_turns():
+    """A new controller would get all that wait again."""
+    with Cluster(combined=["dohle"] * 3, settings={"dohle.shards": 1}) as cluster:
+        files = [holds.Files.of(node) for node in cluster.nodes]
+        leader = cluster.start().active_controller()
+        with leader.connect() as connection, contextlib.ExitStack() as stack:
+            for each in files:
+                stack.enter_context(each.syncs("*/__cluster_metadata-*"))
+            for name in ("first-topic", "second-topic"):
+                connection.send(*topic_calls.create(name))
+            until(lambda: b"first-topic" in metadata_log(leader), "the first record")
+            for _ in range(20):  # Each trip gives the node time to start the second request.
+                leader.request("ApiVersions", 0, {})
+            assert b"second-topic" not in metadata_log(leader)
+
+
+def metadata_log(node):
+    return b"".join(path.read_bytes() for path in Path(node.directory).glob("__cluster_metadata-0/*.log"))
 
 
 def test_a_read_waits_for_the_writes_before_it(server):
