@@ -6,7 +6,6 @@ from pathlib import Path
 
 import holds
 import pytest
-import topic_calls
 from dohle import ROOT, Node
 from kmsg import Connection
 from topic_client import create
@@ -28,7 +27,7 @@ def test_a_committing_consumer_keeps_its_partitions(has_quota, tmp_path, monkeyp
         if has_quota:
             entry = {"Entity": [{"EntityType": "client-id", "EntityName": None}], "Ops": [{"Key": "request_percentage", "Value": 1000.0}]}
             with Connection(node.port) as connection:
-                assert topic_calls.errors_of(connection.ask("AlterClientQuotas", 1, {"Entries": [entry]})) == [0]
+                assert connection.ask("AlterClientQuotas", 1, {"Entries": [entry]})["Entries"][0]["ErrorCode"] == 0
         (tmp_path / "holds/syncs").symlink_to(str(SYNC_MS))
         command = [clients.BUILD / "venv/bin/python", Path(__file__).with_name("committing_consumer.py"), f"localhost:{node.port}", str(SECONDS)]
         seen = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout)
