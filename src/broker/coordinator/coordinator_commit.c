@@ -54,7 +54,6 @@ static void hold_begin(struct coordinator_part *part,
 {
     struct node *node = part->node;
     list_init(&hold->link);
-    if (hold->applies != NULL) request_applied(hold->applies);
     if (part->state != PART_ACTIVE) {
         hold_end(hold, KAFKA_NOT_COORDINATOR);
         return;
@@ -66,6 +65,7 @@ static void hold_begin(struct coordinator_part *part,
         io_now_ms(node->io) + broker_setting_kept(node, &part->coordinator->commit_timeout_ms);
     list_append(holds, &hold->link);
     if (first) holds_arm(part);
+    if (hold->applies != NULL) request_applied(hold->applies);
 }
 
 void coordinator_hold(struct coordinator_part *part, struct coordinator_hold *hold)

@@ -261,7 +261,7 @@ static int64_t barrier_turn(struct log_directory *directory, int64_t now_ms)
     return now_ms;
 }
 
-int64_t log_checkpoint_turn(struct log_directory *directory, int64_t now_ms)
+__attribute__((noinline)) static int64_t busy_turn(struct log_directory *directory, int64_t now_ms)
 {
     if (directory->error != 0) {
         for (uint32_t kind = 0; kind < CHECKPOINT_KINDS; kind++)
@@ -275,4 +275,15 @@ int64_t log_checkpoint_turn(struct log_directory *directory, int64_t now_ms)
             next_ms = sooner_ms(next_ms, file_turn(file, now_ms));
     }
     return next_ms;
+}
+
+/* Nearly every iteration of the event loop has nothing to do here. */
+int64_t log_checkpoint_turn(struct log_directory *directory, int64_t now_ms)
+{
+    const struct checkpoint_requests *requests = &directory->checkpoints;
+    bool busy = directory->error != 0 || requests->passed != requests->barrier;
+#pragma GCC unroll 8
+    for (uint32_t kind = 0; kind < CHECKPOINT_KINDS; kind++)
+        busy |= requests->due[kind] | directory->checkpointer->files[kind].sweep.active;
+    return busy ? busy_turn(directory, now_ms) : INT64_MAX;
 }

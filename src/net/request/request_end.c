@@ -35,8 +35,10 @@ static void complete(struct request *request)
 {
     assert(request->state == REQUEST_RUNNING);
     request->state = REQUEST_COMPLETED;
-    if (connection_first_request(request->connection) != request) pipeline_count_waiting(request);
-    if (!request->applied && request->throttle_ms <= 0) pipeline_advance(request);
+    if (connection_first_request(request->connection) != request) {
+        pipeline_count_waiting(request);
+        if (!request->applied && request->throttle_ms <= 0) pipeline_advance(request);
+    }
     /* The requests before it may wait for another partition's followers. */
     if (request->frame == REQUEST_FRAME_RELEASABLE) request_free_frame(request);
     send_completed(request->connection);
