@@ -53,6 +53,7 @@ static void settle(struct journal_committer *committer)
         log_directory_synced(directory, progress->last_ended_us - progress->last_started_us);
     pace_ended(&committer->pace, directory, progress->last_started_us, progress->last_ended_us,
                progress->filling_bytes > 0);
+    journal->contended_commits += progress->filling_bytes > 0;
     if (directory->error == 0) log_journal_settle(journal);
 }
 
@@ -88,7 +89,6 @@ static void commit_done(struct io_op *op)
                           .files = 1, .bytes = committer->commit_bytes, .took_us = op->took_us},
                       io_now_ms(logs->io));
     committer->total_commits += had_entries;
-    committer->journal.window_commits += had_entries;
     if (op->result == JOURNAL_RING_DISPLACED)
         logs_say(
             logs,

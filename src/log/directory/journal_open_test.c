@@ -269,13 +269,13 @@ static void the_journal_leaves_most_of_the_free_space(void **state)
     expect_survival(f);
 }
 
-/* The window that has just ended had this many commits, and 5 MiB. */
+/* The window that has just ended had 5 MiB, and this many contended commits of each kind. */
 static void end_window(const struct fixture *f, uint64_t commits)
 {
     struct log_journal *journal = f->run.log->directory->journal;
     journal->window_started_ms = io_now_ms(f->run.rig->io) - 250;
     journal->window_bytes = 5U << 20;
-    journal->window_commits = commits;
+    journal->contended_direct = journal->contended_commits = commits;
 }
 
 /* Writing them twice would halve the throughput of the disk. */
@@ -308,7 +308,8 @@ static void writers_that_wait_for_small_commits_use_the_journal(void **state)
     end_window(f, 64);
     append_settled(f, 2, 80000);
     assert_int_equal(journal_commits(f), 2);
-    assert_int_equal(f->run.log->directory->journal->window_commits, 2);
+    assert_int_equal(f->run.log->directory->journal->contended_commits,
+                     0); /* None was contended. */
     append_settled(f, 1, 100000);
     assert_int_equal(journal_commits(f), 2);
     end_window(f, 32);

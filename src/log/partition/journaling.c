@@ -9,8 +9,9 @@
 /* A larger write fills its pages, so writing it twice would cost more than it saves. */
 #define JOURNALED_WRITE_BYTES_MAX (32U * 1024U)
 
-/* If commits are smaller than this on average although the rate is high, their latency limits the
- * writers, and the bandwidth does not. It holds the five batches of a default Java producer. */
+/* If commits keep writes waiting although they are smaller than this on average, their latency
+ * limits the writers, and the bandwidth does not. It holds the five batches of a default Java
+ * producer. */
 #define SMALL_COMMIT_BYTES        (96U * 1024U)
 #define SMALL_COMMIT_BYTES_PER_MS (UINT64_C(4) * 1024)
 
@@ -92,12 +93,13 @@ static void count_rate(struct log_journal *journal, const struct log_write *writ
     int64_t elapsed_ms = now_ms - journal->window_started_ms;
     if (elapsed_ms >= BUSY_WINDOW_MS) {
         uint64_t bytes_per_ms = journal->window_bytes / (uint64_t)elapsed_ms;
+        /* The two kinds of commit run side by side. */
+        uint64_t commits = MAX(journal->contended_direct, journal->contended_commits);
         journal->busy = bytes_per_ms >= BUSY_BYTES_PER_MS;
-        journal->latency_bound =
-            bytes_per_ms >= SMALL_COMMIT_BYTES_PER_MS &&
-            journal->window_bytes < journal->window_commits * SMALL_COMMIT_BYTES;
+        journal->latency_bound = bytes_per_ms >= SMALL_COMMIT_BYTES_PER_MS &&
+                                 journal->window_bytes < commits * SMALL_COMMIT_BYTES;
         journal->window_started_ms = now_ms;
-        journal->window_bytes = journal->window_commits = 0;
+        journal->window_bytes = journal->contended_direct = journal->contended_commits = 0;
     }
     journal->window_bytes += write->size_bytes;
 }
@@ -136,7 +138,6 @@ void log_journal_observe_commit(struct log_directory *directory, uint32_t files,
 {
     struct log_journal *journal = directory->journal;
     struct journal_load commit = {files, bytes, logs_other_shards(directory->logs) + 1};
-    journal->window_commits++;
     journal->bypassed_commits += is_bypassed(directory);
     journal_bypass_observe_commit(&journal->member.ring->bypass, &journal->bypass_window, commit,
                                   io_now_ms(directory->logs->io));
