@@ -1,5 +1,6 @@
 """Seeded traffic for both nodes: what they respond, when they wait, whom they throttle, and what that costs them."""
 import contextlib
+import ctypes
 import random
 import select
 import tempfile
@@ -24,6 +25,13 @@ WAIT_MS, NEVER_MS = 200, 600_000
 TURNS_MAX = 400  # Of all event loops during one wait. A node that spins makes thousands.
 WINDOW_S = 600  # So long that the time that a test takes does not change a quota's allowance.
 ADMIN = ("broker", "admin", 0)
+
+
+def cpu_seconds(node):
+    """The processor time of all its threads so far."""
+    clock = ctypes.c_int()
+    assert ctypes.CDLL(None).clock_getcpuclockid(node.process.pid, ctypes.byref(clock)) == 0
+    return time.clock_gettime(clock.value)
 
 
 class Topic:
@@ -293,13 +301,21 @@ class Traffic:
             assert one[0] == 0 < max(one) and all(abs(a - b) < 60_000 for a, b in zip(one, eight, strict=True)), (name, one, eight)
 
     def test_the_request_quota_counts_work_on_all_shards(self):
-        """The allowance is 0.15 s of processor time, which is measured, so the counts are only similar."""
-        topic = Topic(self.pair, "a-slow", SHARDS)
+        """Both nodes throttle after they have used a similar amount of processor time.
+
+        The numbers of requests cannot be compared, because a busy host changes what one request costs from second to second.
+        """
+        def seconds_until_throttled(side):
+            before = cpu_seconds(side.node)
+            assert any(ms > 0 for ms in self.throttles_ms(side, calls)), "the client was never throttled"
+            return cpu_seconds(side.node) - before
+
+        topic, allowance_s = Topic(self.pair, "a-slow", SHARDS), 0.15
         state.create_acls(self.pair, "a-slow")
         calls = [topic_calls.produce(topic.name, dict.fromkeys(range(SHARDS), SLOW_BATCH))] * 200
-        with self.quota("request_percentage", 100 * 0.15 / (10 * WINDOW_S)):
-            one, eight = (next((i + 1 for i, ms in enumerate(self.throttles_ms(side, calls)) if ms > 0), None) for side in self.pair.sides)
-        assert one and eight and eight <= 2 * one + 1 and one <= 2 * eight + 1, (one, eight)
+        with self.quota("request_percentage", 100 * allowance_s / (10 * WINDOW_S)):
+            one, eight = (seconds_until_throttled(side) for side in self.pair.sides)
+        assert allowance_s <= one <= 2 * eight and allowance_s <= eight <= 2 * one, (one, eight)
 
     def test_both_nodes_stop_cleanly_after_the_traffic(self):
         self.pair.stop()
