@@ -46,19 +46,29 @@ class Compilers:
     """The JIT compiler threads of some processes; none unless they are JVMs."""
 
     def __init__(self, pids: list[int]) -> None:
-        self.threads: list[Path] = []
+        self.threads: dict[Path, float] = {}  # With the last reading in seconds, because a JVM can end an idle one.
         for thread in (thread for pid in pids for thread in Path(f"/proc/{pid}/task").iterdir()):
             with contextlib.suppress(OSError):  # The thread has exited.
                 if (thread / "comm").read_text().startswith(COMPILER_NAMES):
-                    self.threads.append(thread)
+                    self.threads[thread] = 0
 
     def cpu_s(self) -> float:
-        return sum(int((thread / "schedstat").read_text().split()[0]) for thread in self.threads) / 1e9
+        for thread in self.threads:
+            with contextlib.suppress(OSError):
+                self.threads[thread] = int((thread / "schedstat").read_text().split()[0]) / 1e9
+        return sum(self.threads.values())
+
+    def is_running(self) -> bool:
+        for thread in self.threads:
+            with contextlib.suppress(OSError):
+                if ") R " in (thread / "stat").read_text():
+                    return True
+        return False
 
     def drain(self, limit_s: float = 3) -> None:
         """Waits until the compilers are idle."""
         deadline = time.monotonic() + limit_s
-        while any(") R " in (thread / "stat").read_text() for thread in self.threads) and time.monotonic() < deadline:
+        while self.is_running() and time.monotonic() < deadline:
             time.sleep(0.02)
 
     @contextlib.contextmanager
