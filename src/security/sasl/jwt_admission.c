@@ -74,6 +74,13 @@ static bool has_word(struct view words, struct view word)
     return false;
 }
 
+/* A string in these claims lists scopes with spaces between them. Entra ID uses `scp`. */
+static bool lists_scopes(const struct jwt_validator *validator, struct view claim)
+{
+    return view_is(claim, "scope") || view_is(claim, "scp") ||
+           view_equal(claim, validator->scope_claim);
+}
+
 static bool is_met(const struct jwt_validator *validator,
                    const struct jwt *jwt,
                    struct requirement wanted,
@@ -82,9 +89,9 @@ static bool is_met(const struct jwt_validator *validator,
     json_object *claim = NULL;
     if (!jwt_find_claim(jwt->claims, sasl_string(sasl_copy(arena, wanted.claim)), &claim))
         return false;
-    if (json_object_is_type(claim, json_type_string) &&
-        view_equal(wanted.claim, validator->scope_claim))
-        return has_word(view_of_string(json_object_get_string(claim)), wanted.value);
+    if (json_object_is_type(claim, json_type_string) && lists_scopes(validator, wanted.claim) &&
+        has_word(view_of_string(json_object_get_string(claim)), wanted.value))
+        return true;
     if (!json_object_is_type(claim, json_type_array)) return is_value(claim, wanted.value);
     for (size_t i = 0; i < json_object_array_length(claim); i++)
         if (is_value(json_object_array_get_idx(claim, i), wanted.value)) return true;

@@ -60,6 +60,13 @@ def test_google_admits_only_the_domain():
         assert admits(**valid) and admits(**valid | {"hd": "a.example", "scope": ["read"]})
         assert not any(admits(**valid | change) for change in ({"hd": None}, {"realm": {"roles": []}}, {"realm": "kafka"}, {"active": False}, {"scope": "reader"}))
 
+        for scope_claim in "scope", "rights":
+            restart(cluster[1], {REQUIRED: "scp=write,scp=a b,scope=write,rights=write", "sasl.oauthbearer.scope.claim.name": scope_claim})
+            valid = {"scp": "read write", "scope": "write read", "rights": "write"}
+            assert admits(**valid) and admits(**valid | {"scp": ["read", "write"]}) and admits(**valid | {"scp": "a b"})
+            assert not any(admits(**valid | {"scp": other}) for other in ("read", "read writer", "read,write", "b a", ["read write"]))
+            assert admits(**valid | {"rights": "read write"}) == (scope_claim == "rights")
+
         assert cluster[1].stop() == 0
         for value in "hd", "hd=", "=example.com", 'hd="example.com"', "hd=example.com # ours", "hd=example.com;active=true":
             assert "NAME=VALUE" in check_dohle("start", cluster[1].config, "--set", f"{REQUIRED}={value}", status=1).stderr
