@@ -9,6 +9,14 @@ static bool is_listener(const struct settings *settings, struct view name)
     return false;
 }
 
+/* Kafka's authorizers of ZooKeeper mode have the rules and settings of AUTHORIZER_CLASS. */
+static bool is_built_in(struct view class_name)
+{
+    return view_is(class_name, AUTHORIZER_CLASS) ||
+           view_is(class_name, "kafka.security.authorizer.AclAuthorizer") ||
+           view_is(class_name, "kafka.security.auth.SimpleAclAuthorizer");
+}
+
 static void warn_if_given(struct settings *settings, struct view name)
 {
     const struct property *property = properties_find(&settings->given, name);
@@ -32,7 +40,7 @@ void settings_check_authorizer(struct settings *settings)
         warn_if_given(settings, VIEW(ACL_GROUPS_CONFIG));
         return;
     }
-    if (!view_is(item, AUTHORIZER_CLASS))
+    if (!is_built_in(item))
         settings_fault(
             settings, "authorizer.class.name",
             "Java plugins are not supported, so no ACL would be enforced; use " AUTHORIZER_CLASS);
