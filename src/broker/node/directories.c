@@ -144,8 +144,9 @@ static int directories_cluster(struct node *node)
     } else if (asked != NULL && strcmp(id, asked) != 0) {
         say(node->say, SAY_ERROR, SAY_IN_NODE,
             "cluster id mismatch: the data directories belong to cluster %s, not to %s; check the "
-            "cluster id, and that log.dirs names this node's directories" SEE_LOG_DIRECTORY_FOREIGN,
-            id, asked);
+            "cluster id, and that log.dirs names this node's directories. To serve their data, give "
+            "--cluster-id %s (in the container: set CLUSTER_ID to it, and run `docker compose up`)" SEE_LOG_DIRECTORY_FOREIGN,
+            id, asked, id);
         return -EINVAL;
     }
     return 0;

@@ -2,6 +2,7 @@
 #include <limits.h>
 #include <unistd.h>
 
+#include "base/uuid.h"
 #include "cli/node/start.h"
 #include "core/config.h"
 #include "core/metadata/feature.h"
@@ -57,6 +58,41 @@ static const char *choose_cluster_id(struct cli *cli, bool *fine)
     return id;
 }
 
+/* Kafka also reads an id that has base64's padding. */
+static bool parse_cluster_id(const char *id, struct uuid *out)
+{
+    struct view text = view_of_string(id);
+    if (text.size == UUID_BASE64_BYTES + 2 && strcmp(id + UUID_BASE64_BYTES, "==") == 0)
+        text.size = UUID_BASE64_BYTES;
+    return uuid_from_base64(text, out);
+}
+
+/* `given`, or the spelling of the same UUID that a directory has. Older releases of Kafka decode
+ * the id and encode it again, which can change its last character. */
+static const char *stored_cluster_id(const struct settings *settings,
+                                     struct io *io,
+                                     const char *given)
+{
+    struct uuid wanted;
+    struct uuid found;
+    if (given == NULL || !parse_cluster_id(given, &wanted)) return given;
+    for (uint32_t i = 0; i < MAX(settings->log_dir_count, settings->metadata_dir + 1); i++) {
+        struct log_meta meta;
+        if (log_meta_read(io, settings->log_dirs[i], &meta) != LOG_META_OK) continue;
+        if (strcmp(meta.cluster_id, given) == 0 || !parse_cluster_id(meta.cluster_id, &found) ||
+            !uuid_equal(found, wanted))
+            return given;
+        char *stored = arena_get(settings->config, sizeof(meta.cluster_id));
+        if (stored == NULL) return given;
+        memcpy(stored, meta.cluster_id, sizeof(meta.cluster_id));
+        say(settings->say, SAY_WARN, SAY_IN_CONFIG,
+            "the cluster id %s is stored as %s, which is the same UUID; a node with a new directory needs the stored spelling",
+            given, stored);
+        return stored;
+    }
+    return given;
+}
+
 /* --release-version as a level, 0 without; -1: said what is wrong. */
 static int16_t choose_metadata_version(struct cli *cli)
 {
@@ -96,7 +132,7 @@ enum cli_exit start_options_of_formatted(struct cli *cli,
         .log_dirs = settings->log_dirs,
         .log_dir_count = settings->log_dir_count,
         .metadata_dir = settings->metadata_dir,
-        .cluster_id = cluster_id,
+        .cluster_id = stored_cluster_id(settings, io, cluster_id),
         .listener_count = settings->listener_count,
         .controller_only = settings->controller_only,
         .broker_only = settings->broker_only,
