@@ -1,0 +1,134 @@
+# shellcheck shell=sh disable=SC2154 # `run` sources this file, and they share variables and functions.
+# What a file for ZooKeeper mode needs: its brokers cannot find each other, and its volumes have data without metadata.
+# The checks read the settings from $settings, which has the text of a properties file.
+
+# The server skips a folder named .snapshots in a log directory.
+aside=.snapshots/zookeeper
+
+given() {
+    printf '%s\n' "$settings" | value "$1" -
+}
+
+# Prints the metadata directory and the log directories, one to a line.
+given_dirs() {
+    list=$(given 'log\.dirs')
+    list=${list:-$(given 'log\.dir')}
+    printf '%s\n' "$(given 'metadata\.log\.dir'),${list:-dohle-data}" | tr ',' '\n' | sed 's/^ *//; s/ *$//' | awk 'NF && !seen[$0]++'
+}
+
+has_metadata_log() {
+    given_dirs | while IFS= read -r directory; do
+        if [ -d "$directory/__cluster_metadata-0" ] || { [ -d "$directory" ] && [ ! -x "$directory" ]; }; then echo "$directory"; fi
+    done | grep -q .
+}
+
+# Kafka keeps version 0 after a migration to KRaft, so the version alone does not tell.
+has_zookeeper_data() {
+    [ "$(value version "$1/meta.properties" 2> /dev/null)" = 0 ] && [ ! -e "$1/__cluster_metadata-0" ]
+}
+
+# Prints NAME=VALUE for each setting that one broker cannot satisfy. A broker id proves nothing, and neither does a default. Files for
+# one broker often lower only the setting for offsets, because they use no transactions.
+settings_for_several_brokers() {
+    names='offsets.topic.replication.factor default.replication.factor min.insync.replicas'
+    [ "$(given 'offsets\.topic\.replication\.factor')" = 1 ] || names="$names transaction.state.log.replication.factor transaction.state.log.min.isr"
+    for name in $names; do
+        count=$(given "$name")
+        if [ "$count" -gt 1 ] 2> /dev/null; then echo "$name=$count"; fi
+    done
+}
+
+# $spell names one of these two. They print each NAME=VALUE in the form in which the user gives settings, after a blank.
+as_variables() {
+    for pair; do printf ' KAFKA_%s=%s' "$(printf '%s' "${pair%%=*}" | tr '[:lower:].' '[:upper:]_')" "${pair#*=}"; done
+}
+
+as_overrides() {
+    printf ' --override %s' "$@"
+}
+
+# A node that has already run on its own keeps starting, so that its data stays readable.
+check_zookeeper_brokers() {
+    [ -n "$(given 'zookeeper\.connect')" ] || return 0
+    [ -z "$(given 'controller\.quorum\.voters')$(given 'controller\.quorum\.bootstrap\.servers')${KAFKA_INITIAL_CONTROLLERS:-}" ] || return 0
+    proof=$(settings_for_several_brokers)
+    id=$(given '(node|broker)\.id') own=$(given listeners | tr -d ' ') map=$(given 'listener\.security\.protocol\.map' | tr -d ' ')
+    own=${own:-PLAINTEXT://:9092}
+    [ -n "$map" ] || map=$(printf '%s\n' "$own" | sed -E 's|([^,:]+)://[^,]*|\1:\1|g')
+    case $id in '' | -*) id=ID ;; esac
+    case ,$own in *,CONTROLLER://*) ;; *) own=$own,CONTROLLER://:PORT ;; esac
+    case ,$map in *,CONTROLLER:*) ;; *) map=$map,CONTROLLER:PLAINTEXT ;; esac
+    cluster="For a cluster of several, give each broker its own form of these settings, with a free PORT and with all brokers as voters, and run \`docker compose up\`:"
+    cluster=$cluster$("$spell" "node.id=$id" process.roles=broker,controller controller.quorum.voters=ID@HOST:PORT,ID@HOST:PORT \
+        controller.listener.names=CONTROLLER "listeners=$own" "listener.security.protocol.map=$map")
+    if [ -z "$proof" ] || has_metadata_log; then
+        warn "ZooKeeper is not used, so this broker is a cluster of its own. $cluster"
+        ! has_metadata_log || warn "a broker that has been a cluster of its own needs a new volume to join others"
+        return 0
+    fi
+    # shellcheck disable=SC2046,SC2086 # Each word is a setting.
+    {
+        warn "this broker expects others, because of$("$spell" $proof). ZooKeeper is not used, so it would be a cluster of its own."
+        warn "$cluster"
+        refuse "For a single broker, change these settings, and run \`docker compose up\`:$("$spell" $(printf '%s\n' "$proof" | sed 's/=.*/=1/'))"
+    }
+}
+
+# Prints "anonymous" if each of these directories is on an anonymous volume, "other" if one is not, and nothing if the mounts are unknown.
+kind_of_volumes() {
+    DIRECTORIES=$1 ROOT=$root awk '
+        { source[ENVIRON["ROOT"] $5] = $4 }
+        END {
+            if (NR == 0) exit
+            for (i = split(ENVIRON["DIRECTORIES"], paths, "\n"); i > 0; i--) {
+                path = paths[i]
+                while (!(path in source) && sub(/\/[^\/]*$/, "", path)) continue
+                if (!match(source[path], /\/[0-9a-f]+\/_data$/) || RLENGTH != length("//_data") + 64) { print "other"; exit }
+            }
+            print "anonymous"
+        }' "$root/proc/self/mountinfo" 2> /dev/null || true
+}
+
+# Without zookeeper.connect, this may be a migrated broker that has lost its metadata log. The server's own error covers that.
+check_zookeeper_data() {
+    ! has_metadata_log || return 0
+    old=$(given_dirs | while IFS= read -r directory; do if has_zookeeper_data "$directory"; then printf '%s\n' "$directory"; fi; done)
+    [ -n "$old" ] || return 0
+    words=$(printf '%s\n' "$old" | sed "/[^A-Za-z0-9_./-]/s/.*/'&'/" | tr '\n' ' ')
+    words=${words% }
+    warn "$words belongs to a ZooKeeper cluster, and Dohle cannot serve it. To keep its topics, go back to the earlier image, and migrate to KRaft with Kafka first."
+    kind=$(kind_of_volumes "$old")
+    if [ "$kind" != other ]; then
+        [ -n "$kind" ] && when='Compose has handed over the anonymous volume of the earlier container. To' || when='If that is an anonymous volume, and you want to'
+        warn "$when start empty on a new one, run \`docker compose up --renew-anon-volumes SERVICE\`, where SERVICE is the name of this service."
+    fi
+    if [ "$kind" != anonymous ]; then
+        as_root=$(printf '%s\n' "$old" | while IFS= read -r directory; do
+            find "$directory/" -maxdepth 1 -type d ! -name lost+found ! -writable 2> /dev/null || true
+        done | sed -n "1s/.*/ --user root --env DOHLE_OWNER=$(id -u)/p")
+        warn "To start empty on a named volume or a mounted folder, move the old data to its subfolder $aside with" \
+            "\`docker compose run --rm --no-deps$as_root --entrypoint /etc/kafka/docker/run SERVICE set-aside $words\`," \
+            "where SERVICE is the name of this service. Then start it again."
+    fi
+    [ -z "$(given 'zookeeper\.connect')" ] || exit 1
+}
+
+# set_aside DIRECTORY... moves the data that Kafka wrote in ZooKeeper mode to a subfolder, and gives each directory to DOHLE_OWNER.
+# meta.properties goes last, so that the command can be repeated after an interruption.
+set_aside() {
+    [ $# -gt 0 ] || refuse "usage: run set-aside LOG_DIRECTORY..."
+    moved=
+    for directory; do
+        has_zookeeper_data "$directory" || { warn "$directory has no data of a ZooKeeper cluster, and stays as it is"; continue; }
+        target=$directory/$aside count=1
+        while [ -e "$target/meta.properties" ]; do count=$((count + 1)) && target=$directory/$aside-$count; done
+        mkdir -p "$target"
+        find "$directory/" -mindepth 1 -maxdepth 1 ! -name meta.properties ! -name '.snapshot*' ! -name .zfs ! -name lost+found \
+            -exec mv --backup=numbered -t "$target" -- {} +
+        [ -z "${DOHLE_OWNER:-}" ] || chown "$DOHLE_OWNER" "$directory"
+        mv "$directory/meta.properties" "$target"
+        echo "moved the data of $directory to $target"
+        moved=yes
+    done
+    [ -n "$moved" ] || exit 1
+}
