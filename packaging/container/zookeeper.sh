@@ -58,18 +58,17 @@ check_zookeeper_brokers() {
     case $id in '' | -*) id=ID ;; esac
     case ,$own in *,CONTROLLER://*) ;; *) own=$own,CONTROLLER://:PORT ;; esac
     case ,$map in *,CONTROLLER:*) ;; *) map=$map,CONTROLLER:PLAINTEXT ;; esac
-    cluster="For a cluster of several, give each broker its own form of these settings, with a free PORT and with all brokers as voters, and run \`docker compose up\`:"
+    cluster="its own form of these settings, with a free PORT and with all brokers as voters, and run \`docker compose up\`:"
     cluster=$cluster$("$spell" "node.id=$id" process.roles=broker,controller controller.quorum.voters=ID@HOST:PORT,ID@HOST:PORT \
         controller.listener.names=CONTROLLER "listeners=$own" "listener.security.protocol.map=$map")
     if [ -z "$proof" ] || has_metadata_log; then
-        warn "ZooKeeper is not used, so this broker is a cluster of its own. $cluster"
-        ! has_metadata_log || warn "a broker that has been a cluster of its own needs a new volume to join others"
+        warn "ZooKeeper is not used, so this broker is a cluster of its own. For a cluster of several, give each broker a new volume and $cluster"
         return 0
     fi
     # shellcheck disable=SC2046,SC2086 # Each word is a setting.
     {
         warn "this broker expects others, because of$("$spell" $proof). ZooKeeper is not used, so it would be a cluster of its own."
-        warn "$cluster"
+        warn "For a cluster of several, give each broker $cluster"
         refuse "For a single broker, change these settings, and run \`docker compose up\`:$("$spell" $(printf '%s\n' "$proof" | sed 's/=.*/=1/'))"
     }
 }

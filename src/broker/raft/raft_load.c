@@ -357,6 +357,9 @@ static const char *admit_controller(struct raft *raft)
         bool may_have_shrunk =
             quorum_kraft_version(raft->quorum) > 0 && has_controller_listener(options);
         if (raft->stored_with_others && !may_have_shrunk) return OTHER_VOTERS;
+        if (options->quorum == NODE_QUORUM_STATIC)
+            say(raft->node->say, SAY_WARN, SAY_IN_CONTROLLER,
+                "controller.quorum.voters is ignored, because the metadata log names this node as the only voter, so it is a cluster of its own. To form a new cluster with the other voters, start each with an empty directory or a new volume. To keep the data, add them with `dohle cluster add-controller`");
         return raft->scan_offset == 0 && !cluster_bootstrap_ok(&bootstrap) ? NO_METADATA : NULL;
     }
     if (!has_controller_listener(options) ||

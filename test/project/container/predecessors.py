@@ -120,7 +120,16 @@ def test_a_single_broker_of_zookeeper_mode_keeps_starting():
     with Container(listening(**ZOOKEEPER, **unused)) as container:
         container.start().await_line().stop()
         container.variables["KAFKA_DEFAULT_REPLICATION_FACTOR"] = "3"
-        container.start().await_line("needs a new volume to join others").await_line()
+        container.start().await_line("is a cluster of its own").await_line()
+
+
+def test_a_broker_that_has_run_alone_says_that_it_ignores_the_voters():
+    port = free_port()
+    with Container(listening(**ZOOKEEPER, KAFKA_BROKER_ID="1")) as container:
+        container.start().await_line("a new volume").await_line().stop()
+        container.variables |= {name: value.replace("PORT", str(port)) for name, value in advised(container.log.read_text(), "For a cluster of several").items()}
+        container.variables["KAFKA_CONTROLLER_QUORUM_VOTERS"] = f"1@localhost:{port},2@localhost:{free_port()}"
+        container.start().await_line("controller.quorum.voters is ignored").await_line()
 
 
 def test_kafka_server_start_checks_a_file_for_zookeeper_mode():
