@@ -76,4 +76,4 @@ def start(work: Path) -> None:
 
 def build_image(work: Path) -> None:
     run("bash", "-o", "pipefail", "-c", f'tar --numeric-owner -C "$0" -c . | docker import - {BASE}', work / "base")
-    run("docker", "build", "-t", "dohle", "-t", "dohle:8.0.0", "-f", work / "container/Containerfile", work / "container")
+    run("docker", "build", "-t", "dohle", "-t", "dohle:8.0.0", "-t", "earlier", "-f", work / "container/Containerfile", work / "container")

@@ -1,5 +1,5 @@
 # Formats and starts the server with Kafka's scripts and the image's own settings file.
-x-check: {network: "kafka:9092"}
+x-check: {network: "kafka:9092", formats: true}
 services:
   kafka:
     image: dohle
