@@ -185,6 +185,8 @@ static enum survey survey(const struct declare_batches *batches, const topic_met
     if (!declare_is_ok(batches->plan)) return SURVEY_DONE;
     if (is_empty) return SURVEY_PENDING;
     if (!has_pending || batches->problem != NULL) return SURVEY_DONE;
+    /* An apply begins with this partition, so none has begun if the plan has yet to add it. */
+    if (first_partition(batches) >= metadata->partitions.count) return SURVEY_IN_USE;
     return was_begun(batches) ? SURVEY_PENDING : SURVEY_IN_USE;
 }
 

@@ -90,3 +90,10 @@ def test_a_subject_that_is_registered_but_not_declared(server):
     apply(server, "schemas: {t-value: {type: avro, schema: {type: long}}}")
     warnings = apply(server, FILE, "--dry-run").stderr
     assert '"t-value"' in warnings and "t-key" not in warnings
+
+
+@pytest.mark.parametrize("record", ["{key: tea, value: a}", "{value: a, partition: 5}"])
+def test_a_topic_grows_although_its_first_record_belongs_in_a_new_partition(server, record):
+    apply(server, "topics: {t: {records: [{key: tea, value: a}]}}")
+    assert "applied 1 change" in apply(server, f"topics: {{t: {{partitions: 6, records: [{record}]}}}}").stdout
+    assert values(server, "t") == ["a"]
