@@ -10,43 +10,68 @@
 
 const struct describe_user_scram_credentials_response *users_describe(struct talk *talk)
 {
-    struct describe_user_scram_credentials_request request = {.users.count = -1};
+    /* An empty list also means all users. Kafka never responds if it refuses a null one. */
+    struct describe_user_scram_credentials_request request = {0};
     return talk_ask(
         talk, TALK_ANY,
         &(struct talk_question){&wire_describe_user_scram_credentials_request, &request, 0, NULL});
 }
 
-/* A request may name a user only once, so it has one change. */
-static bool alter(struct talk *talk,
-                  const struct alter_user_scram_credentials_request *request,
-                  int16_t *error)
+typedef struct alter_user_scram_credentials_response alter_response;
+
+static const alter_response *alter(struct talk *talk,
+                                   const struct alter_user_scram_credentials_request *request)
 {
-    const struct alter_user_scram_credentials_response *response = talk_ask(
+    return talk_ask(
         talk, TALK_ANY,
         &(struct talk_question){&wire_alter_user_scram_credentials_request, request, 0, NULL});
-    if (response == NULL) return false;
-    *error = KAFKA_UNKNOWN_SERVER_ERROR;
-    if (response->results.count == 1) *error = response->results.items[0].error_code;
-    return true;
+}
+
+/* Kafka does not keep the order of the request. */
+static int16_t error_of(const alter_response *response, struct view user)
+{
+    if (response->results.count == 1) return response->results.items->error_code;
+    for (int32_t i = 0; i < response->results.count; i++)
+        if (view_equal(response->results.items[i].user, user))
+            return response->results.items[i].error_code;
+    return KAFKA_UNKNOWN_SERVER_ERROR;
+}
+
+bool users_set_all(struct talk *talk,
+                   const struct users_credential *credentials,
+                   int32_t count,
+                   int16_t *errors)
+{
+    struct arena *arena = &talk->arena;
+    struct alter_user_scram_credentials_request request = {.upsertions.count = count};
+    request.upsertions.items = arena_get(arena, (size_t)count * sizeof(*request.upsertions.items));
+    for (int32_t i = 0; i < count && request.upsertions.items != NULL; i++) {
+        const struct users_credential *credential = &credentials[i];
+        struct view salt = sasl_salt(arena, sasl_random(arena, SCRAM_SALT_BYTES));
+        request.upsertions.items[i] =
+            (struct alter_user_scram_credentials_request_scram_credential_upsertion){
+                .name = credential->user,
+                .mechanism = (int8_t)credential->mechanism,
+                .iterations = credential->iterations,
+                .salt = salt,
+                .salted_password =
+                    sasl_salted_password(arena, credential->mechanism, credential->password, salt,
+                                         credential->iterations),
+            };
+    }
+    if (arena->failed) {
+        talk_report(talk, TALK_ERROR, "out of memory");
+        return false;
+    }
+    const alter_response *response = alter(talk, &request);
+    for (int32_t i = 0; i < count && response != NULL; i++)
+        errors[i] = error_of(response, credentials[i].user);
+    return response != NULL;
 }
 
 bool users_set(struct talk *talk, const struct users_credential *credential, int16_t *error)
 {
-    struct arena *arena = &talk->arena;
-    struct view salt = sasl_salt(arena, sasl_random(arena, SCRAM_SALT_BYTES));
-    struct alter_user_scram_credentials_request_scram_credential_upsertion upsertion = {
-        .name = credential->user,
-        .mechanism = (int8_t)credential->mechanism,
-        .iterations = credential->iterations,
-        .salt = salt,
-        .salted_password = sasl_salted_password(arena, credential->mechanism, credential->password,
-                                                salt, credential->iterations),
-    };
-    struct alter_user_scram_credentials_request request = {.upsertions.items = &upsertion,
-                                                           .upsertions.count = 1};
-    if (!arena->failed) return alter(talk, &request, error);
-    talk_report(talk, TALK_ERROR, "out of memory");
-    return false;
+    return users_set_all(talk, credential, 1, error);
 }
 
 bool users_delete(struct talk *talk,
@@ -58,7 +83,9 @@ bool users_delete(struct talk *talk,
         .name = user, .mechanism = (int8_t)mechanism};
     struct alter_user_scram_credentials_request request = {.deletions.items = &deletion,
                                                            .deletions.count = 1};
-    return alter(talk, &request, error);
+    const alter_response *response = alter(talk, &request);
+    if (response != NULL) *error = error_of(response, user);
+    return response != NULL;
 }
 
 const char *users_name_problem(struct view user)

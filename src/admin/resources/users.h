@@ -28,6 +28,12 @@ MUST_USE bool users_delete(struct talk *talk,
                            enum sasl_mechanism mechanism,
                            int16_t *error);
 
+/* The same in one request, which may name a user only once. `errors` gets a code for each. */
+MUST_USE bool users_set_all(struct talk *talk,
+                            const struct users_credential *credentials,
+                            int32_t count,
+                            int16_t *errors);
+
 /* Why SCRAM cannot use this name or password, as static text; or NULL. */
 const char *users_name_problem(struct view user);
 const char *users_password_problem(struct view password);

@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import kafka
 import pytest
 from applying import AUTHORIZER, HERE, NOTHING, apply, export, numbered, values
+from dohle import check_dohle, run_dohle, until
 from nodes import Cluster
 
 
@@ -58,3 +59,13 @@ def test_the_tools_agree_with_the_files(tools, kind):
         smaller = "prefix:\n- shop.\ntopics:\n  shop.orders:\n    partitions: 5\n    replicas: 1\n    config:\n      retention.ms: 5\n"
         apply(node, smaller, "--delete-extra", "topics", "--delete-extra", "configs", "--delete-extra", "acls", "--yes")
         assert export(node, "--prefix", "shop.") == smaller
+
+
+def test_a_restricted_login_on_kafka_learns_what_it_lacks(tools):
+    with Cluster(combined=["kafka"], settings=AUTHORIZER | {"super.users": None, "allow.everyone.if.no.acl.found": "true"}) as cluster:
+        node = cluster.start()[1]
+        check_dohle("acl", "add", "User:ANONYMOUS", "all", "cluster", "-b", node.address, "--timeout", 60)
+        apply(node, "acls: {principal: 'User:ANONYMOUS', deny: describe, cluster: true}")
+        until(lambda: run_dohle("acl", "list", "-b", node.address).returncode == 1)
+        for command in ("export", "--skip", "schemas"), ("user", "list"):
+            assert "CLUSTER_AUTHORIZATION_FAILED" in check_dohle(*command, "-b", node.address, status=1).stderr

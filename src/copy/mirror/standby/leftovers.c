@@ -36,8 +36,7 @@ static enum copy_result read_logins(struct brokers *brokers,
                                     struct arena *arena,
                                     struct logins *out)
 {
-    /* Empty means all users. Kafka never responds if it refuses a request with a null list. */
-    const struct describe_user_scram_credentials_request request = {0};
+    const struct describe_user_scram_credentials_request request = {0}; /* See users_describe(). */
     *out = (struct logins){.is_hidden = true};
     if (!talk_offers(&brokers->talk, &wire_describe_user_scram_credentials_request)) return COPY_OK;
     const struct describe_user_scram_credentials_response *response =
