@@ -122,8 +122,10 @@ static void check_group_denial(struct talk *talk,
         ACL_GROUPS_OPTIONAL_CONFIG);
 }
 
+/* `all` has the cluster's ACLs. If it is NULL, they are read when they are needed. */
 static void check_denials(struct talk *talk,
                           const struct acls *acls,
+                          const struct acls *all,
                           const struct access_settings *settings)
 {
     struct view principal = acls->items->principal;
@@ -136,8 +138,8 @@ static void check_denials(struct talk *talk,
     else if (view_equal(principal, settings->caller))
         talk_report(talk, TALK_WARNING, "this DENY ACL applies to your own login");
     if (!of_everyone && !of_group) return;
-    const char *losers =
-        read_existing(talk, acls, &existing) ? name_losers(talk, acls, &existing, settings) : "";
+    if (all == NULL && read_existing(talk, acls, &existing)) all = &existing;
+    const char *losers = all != NULL ? name_losers(talk, acls, all, settings) : "";
     if (of_group)
         check_group_denial(talk, settings, losers);
     else
@@ -147,16 +149,24 @@ static void check_denials(struct talk *talk,
             losers);
 }
 
-/* With allow.everyone.if.no.acl.found, the first ACL on a resource closes it to everyone else. */
-static void check_first_acls(struct talk *talk, const struct acls *acls)
+/* Whether an ACL of `others`, or one before it in its own list, covers the ACL at `index`. */
+static bool is_covered(const struct acls *acls, int32_t index, const struct acls *others)
 {
-    struct acls existing;
-    if (!read_existing(talk, acls, &existing)) return;
-    for (const entry *acl = acls->items; acl < acls->items + acls->count; acl++) {
-        bool covered = acl > acls->items && covers(acl - 1, acl);
-        for (int32_t i = 0; i < existing.count && !covered; i++)
-            covered = covers(&existing.items[i], acl);
-        if (covered) continue;
+    for (int32_t i = index - 1; i >= 0; i--)
+        if (covers(&acls->items[i], &acls->items[index])) return true;
+    for (int32_t i = 0; i < others->count; i++)
+        if (covers(&others->items[i], &acls->items[index])) return true;
+    return false;
+}
+
+/* With allow.everyone.if.no.acl.found, the first ACL on a resource closes it to everyone else. */
+static void check_first_acls(struct talk *talk,
+                             const struct acls *acls,
+                             const struct acls *existing)
+{
+    for (int32_t i = 0; i < acls->count; i++) {
+        const entry *acl = &acls->items[i];
+        if (is_covered(acls, i, existing)) continue;
         talk_report(
             talk, TALK_WARNING,
             "%s:%.*s%s is open to everyone through %s; its first ACL stops every login that no ACL allows, except super users",
@@ -183,17 +193,68 @@ static void check_readers(struct talk *talk, const struct access_settings *setti
             "only a login with a token is in a group, and this broker has no listener with OAUTHBEARER");
 }
 
+static bool read_settings(struct talk *talk, struct access_settings *out)
+{
+    *out = access_read_settings(talk);
+    if (out->problem != NULL)
+        talk_report(talk, TALK_WARNING, "could not check whom the ACLs would stop: %s",
+                    out->problem);
+    return out->problem == NULL;
+}
+
 void acls_check(struct talk *talk, const struct acls *acls, const char *prefix_advice)
 {
+    struct access_settings settings;
+    struct acls existing;
     if (acls->count == 0) return;
     report_mistakes(talk, acls, prefix_advice);
-    struct access_settings settings = access_read_settings(talk);
-    if (settings.problem != NULL) {
-        talk_report(talk, TALK_WARNING, "could not check whom the ACLs would stop: %s",
-                    settings.problem);
-        return;
-    }
+    if (!read_settings(talk, &settings)) return;
     if (acl_groups_is_principal(acls->items->principal)) check_readers(talk, &settings);
-    if (acls->items->permission_type == ACL_DENY) check_denials(talk, acls, &settings);
-    if (settings.uncovered == ACCESS_DEFAULT_ALLOW) check_first_acls(talk, acls);
+    if (acls->items->permission_type == ACL_DENY) check_denials(talk, acls, NULL, &settings);
+    if (settings.uncovered == ACCESS_DEFAULT_ALLOW && read_existing(talk, acls, &existing))
+        check_first_acls(talk, acls, &existing);
+}
+
+static void check_deletions(struct talk *talk,
+                            const struct acls_changes *changes,
+                            const struct access_settings *settings)
+{
+    bool affects_caller = false;
+    for (int32_t i = 0; i < changes->deleted.count; i++) {
+        const entry *acl = &changes->deleted.items[i];
+        affects_caller |= view_equal(acl->principal, settings->caller);
+        if (settings->uncovered == ACCESS_DEFAULT_DENY ||
+            is_covered(&changes->deleted, i, &changes->after))
+            continue;
+        talk_report(talk, TALK_WARNING,
+                    "%s:%.*s%s loses its last ACL, which opens it to everyone %s %s is true",
+                    acl_name(ACL_TYPES, acl->resource_type), SASL_ARG(acl->resource_name),
+                    acl->pattern_type == ACL_PREFIXED ? " (prefixed)" : "",
+                    settings->uncovered == ACCESS_DEFAULT_ALLOW ? "because" : "if",
+                    ACL_DEFAULT_CONFIG);
+    }
+    if (affects_caller && !access_is_super_user(settings, settings->caller))
+        talk_report(talk, TALK_WARNING, "an ACL of your own login is among the deletions");
+}
+
+void acls_check_changes(struct talk *talk, const struct acls_changes *changes)
+{
+    const struct acls *added = &changes->added;
+    struct access_settings settings;
+    bool has_group = false;
+    if (!read_settings(talk, &settings)) return;
+    for (int32_t at = 0; at < added->count;) {
+        struct acls run = {added->items + at, 0};
+        for (;
+             at < added->count && added->items[at].permission_type == run.items->permission_type &&
+             view_equal(added->items[at].principal, run.items->principal);
+             at++)
+            run.count++;
+        has_group |= acl_groups_is_principal(run.items->principal);
+        if (run.items->permission_type == ACL_DENY)
+            check_denials(talk, &run, &changes->after, &settings);
+    }
+    if (has_group) check_readers(talk, &settings);
+    if (settings.uncovered == ACCESS_DEFAULT_ALLOW) check_first_acls(talk, added, &changes->before);
+    check_deletions(talk, changes, &settings);
 }

@@ -1,4 +1,5 @@
-/* acls_check.h - the check of new ACLs that `dohle acl add` and the web console share. */
+/* acls_check.h - the check of new ACLs that `dohle acl add`, `dohle apply` and the web console
+ * share. */
 #pragma once
 
 #include "admin/resources/acls.h"
@@ -8,3 +9,13 @@
  * `prefix_advice` is as for acls_find_mistakes(). It changes nothing, and leaves out what the
  * cluster does not tell. */
 void acls_check(struct talk *talk, const struct acls *acls, const char *prefix_advice);
+
+struct acls_changes {
+    struct acls added; /* Those of one principal and permission are next to each other. */
+    struct acls deleted;
+    struct acls before, after; /* All of the cluster. */
+};
+
+/* The same for any ACLs, but without acls_find_mistakes(). It also warns if a deletion opens a
+ * resource to everyone, or takes a permission from the caller. It sends one request. */
+void acls_check_changes(struct talk *talk, const struct acls_changes *changes);
