@@ -42,9 +42,17 @@ struct declare_options {
     /* With DECLARE_CREATE_MISSING: gets the place of a schema or quota that differs. May be NULL.
      */
     struct declare_place *difference;
+    /* With DECLARE_CREATE_MISSING: a missing user or ACL may have been deleted on purpose. */
+    bool warns_of_new_access;
     /* With DECLARE_UPDATE: */
     bool delete_topics, delete_acls, unset_configs; /* Undeclared ones, within the prefixes. */
-    bool set_passwords;                             /* Also of users that exist. */
+    bool delete_user_acls; /* The undeclared ones of declared users, on any resource. */
+    enum declare_on_empty {
+        DECLARE_EMPTY_REFUSE,
+        DECLARE_EMPTY_WARN,
+        DECLARE_EMPTY_ALLOW
+    } on_empty;         /* For a deletion that a struct declare_gap may have caused. */
+    bool set_passwords; /* Also of users that exist. */
 };
 
 /* Plans and executes; `talk` need not have metadata. After DECLARE_OK, the broker that takes the

@@ -1,9 +1,12 @@
 /* cluster.c - reads what a cluster has, completely or not at all. See steps.h. */
+#include "admin/moves/reassignments.h"
 #include "admin/resources/acls.h"
 #include "admin/tasks/config_input.h"
 #include "admin/tasks/quotas.h"
 #include "core/restore.h"
 #include "declare/steps.h"
+#include "gen/describe_client_quotas_request.h"
+#include "gen/list_partition_reassignments_request.h"
 
 /* ---- topics ---------------------------------------------------------------------------------- */
 
@@ -61,7 +64,7 @@ declare_topic_results declare_fetch_configs(struct declare_plan *plan, const dec
     declare_foreach (name, *names) {
         const topic_metadata *topic = talk_find_topic(plan->talk, *name);
         if (topic == NULL || topic->error_code != KAFKA_NONE || topic->partitions.count <= 0 ||
-            declare_replication_factor(topic) <= 0)
+            declare_count_replicas(plan, topic).lowest <= 0)
             declare_stop(plan, DECLARE_UNAVAILABLE, DECLARE_NO_PLACE,
                          "the metadata of topic \"%.*s\" is incomplete; run `dohle cluster health`",
                          SASL_ARG(*name));
@@ -95,12 +98,63 @@ bool declare_is_mirrored(const struct configs *configs)
     return id != NULL && id->value.size > 0;
 }
 
-int32_t declare_replication_factor(const topic_metadata *topic)
+/* A reassignment ends as soon as all replicas are in sync. */
+static bool may_be_reassigned(const partition_metadata *partition)
 {
-    int32_t lowest = INT16_MAX;
-    declare_foreach (partition, topic->partitions)
-        lowest = MIN(lowest, partition->replica_nodes.count);
-    return lowest;
+    return partition->isr_nodes.count < partition->replica_nodes.count;
+}
+
+static bool may_have_reassignments(const struct metadata_response *metadata)
+{
+    declare_foreach (topic, metadata->topics)
+        declare_foreach (partition, topic->partitions)
+            if (may_be_reassigned(partition)) return true;
+    return false;
+}
+
+/* Briefly, because an export needs no controller otherwise. */
+static const reassignments *try_reassignments(struct talk *talk)
+{
+    struct list_partition_reassignments_request request = {.timeout_ms = talk->timeout_ms,
+                                                           .topics.count = -1};
+    const reassignments *list =
+        talk_try_briefly(talk, &(struct talk_question){&wire_list_partition_reassignments_request,
+                                                       &request, 0, NULL});
+    return list != NULL && list->error_code == KAFKA_NONE ? list : NULL;
+}
+
+/* One list would miss a reassignment that ends, or else one that begins, between the requests. */
+bool declare_fetch_replicas(struct declare_plan *plan)
+{
+    if (!declare_fetch_metadata(plan)) return false;
+    if (!declare_updates(plan) || !may_have_reassignments(plan->talk->metadata)) return true;
+    plan->reassignments[0] = try_reassignments(plan->talk);
+    if (plan->reassignments[0] != NULL && declare_fetch_metadata(plan))
+        plan->reassignments[1] = try_reassignments(plan->talk);
+    return declare_is_ok(plan);
+}
+
+struct declare_replicas declare_count_replicas(const struct declare_plan *plan,
+                                               const topic_metadata *topic)
+{
+    struct declare_replicas found = {INT16_MAX, .is_uncertain = plan->reassignments[0] == NULL};
+    declare_foreach (partition, topic->partitions) {
+        int32_t count = partition->replica_nodes.count;
+        found.is_uncertain &= may_be_reassigned(partition);
+        for (size_t i = 0; i < ARRAY_SIZE(plan->reassignments); i++) {
+            const reassignment *ongoing =
+                plan->reassignments[i] == NULL || !may_be_reassigned(partition)
+                    ? NULL
+                    : reassignments_find(plan->reassignments[i], topic->name,
+                                         partition->partition_index);
+            if (ongoing != NULL)
+                count = ongoing->replicas.count - MAX(ongoing->removing_replicas.count, 0);
+        }
+        found.has_extra |= count < partition->replica_nodes.count;
+        found.lowest = MIN(found.lowest, count);
+        found.highest = MAX(found.highest, count);
+    }
+    return found;
 }
 
 /* ---- users, quotas and ACLs ------------------------------------------------------------------ */
@@ -126,34 +180,51 @@ declare_users declare_fetch_users(struct declare_plan *plan)
     return users;
 }
 
-/* False: a file cannot express this entity. */
-static bool take_entity(const quotas_entry *entry, struct declare_quota *out)
+bool declare_take_entity_part(struct declare_quota *quota, struct view type, struct view name)
 {
-    int32_t known = 0;
     for (int i = 0; i < DECLARE_ENTITY_TYPES; i++) {
-        out->entity[i] = VIEW_NULL;
-        declare_foreach (part, entry->entity) {
-            if (!view_is(part->entity_type, declare_entity_types[i]) ||
-                view_is(part->entity_name, DECLARE_DEFAULT_ENTITY))
-                continue;
-            out->entity[i] =
-                part->entity_name.null ? VIEW(DECLARE_DEFAULT_ENTITY) : part->entity_name;
-            known++;
-        }
+        if (!view_is(type, declare_entity_types[i])) continue;
+        quota->entity[i] = name.null ? VIEW(DECLARE_DEFAULT_ENTITY) : name;
+        return !view_is(name, DECLARE_DEFAULT_ENTITY);
     }
-    return known == entry->entity.count;
+    return false;
 }
 
-declare_quotas declare_fetch_quotas(struct declare_plan *plan)
+/* A login that may not read a kind can still apply a file that has none of it. */
+static bool is_tolerated(struct declare_plan *plan,
+                         enum declare_need need,
+                         int16_t error,
+                         const char *kind)
+{
+    if (need == DECLARE_REQUIRED || error != KAFKA_CLUSTER_AUTHORIZATION_FAILED) return false;
+    if (plan->declaration->principals.count > 0)
+        declare_notice(
+            plan, DECLARE_NO_PLACE,
+            "this login may not list the %s of the declared users; give an administrator's login with -F FILE, or add --skip %s",
+            kind, kind);
+    return true;
+}
+
+declare_quotas declare_fetch_quotas(struct declare_plan *plan, enum declare_need need)
 {
     declare_quotas quotas = {0};
-    struct quotas found = {0};
-    if (!declare_responded(plan,
-                           quotas_describe(plan->talk, &(struct quotas_entity){0}, false, &found)))
+    struct describe_client_quotas_request all = {0};
+    const struct describe_client_quotas_response *response =
+        talk_ask(plan->talk, TALK_ANY,
+                 &(struct talk_question){&wire_describe_client_quotas_request, &all, 1, NULL});
+    if (!declare_responded(plan, response != NULL) ||
+        is_tolerated(plan, need, response->error_code, "quotas") ||
+        !declare_check(plan, DECLARE_NO_PLACE, VIEW("could not list the quotas"),
+                       response->error_code, response->error_message))
         return quotas;
-    declare_foreach (entry, found) {
-        struct declare_quota quota = {0};
-        if (!take_entity(entry, &quota)) {
+    declare_foreach (entry, response->entries) {
+        struct declare_quota quota = {
+            .entity = {VIEW_NULL, VIEW_NULL, VIEW_NULL}
+        };
+        bool has_name = true;
+        declare_foreach (part, entry->entity)
+            has_name &= declare_take_entity_part(&quota, part->entity_type, part->entity_name);
+        if (!has_name) {
             declare_notice(
                 plan, DECLARE_NO_PLACE,
                 "a quota is left out, because a file cannot name its entity; see `dohle quota list`");
@@ -169,7 +240,7 @@ declare_quotas declare_fetch_quotas(struct declare_plan *plan)
     return quotas;
 }
 
-bool declare_fetch_acls(struct declare_plan *plan, declare_acls *out)
+bool declare_fetch_acls(struct declare_plan *plan, enum declare_need need, declare_acls *out)
 {
     const struct describe_acls_response *response = acls_describe(plan->talk, NULL);
     *out = (declare_acls){0};
@@ -178,7 +249,8 @@ bool declare_fetch_acls(struct declare_plan *plan, declare_acls *out)
     /* With allow.everyone.if.no.acl.found, the new ACLs may have locked this user out. */
     if (response->error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED && plan->is_verification)
         return false;
-    if (!declare_check(plan, DECLARE_NO_PLACE, VIEW("could not list the ACLs"),
+    if (is_tolerated(plan, need, response->error_code, "acls") ||
+        !declare_check(plan, DECLARE_NO_PLACE, VIEW("could not list the ACLs"),
                        response->error_code, VIEW_NULL))
         return true;
     declare_foreach (resource, response->resources)

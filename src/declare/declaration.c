@@ -161,6 +161,41 @@ static void complete_users(struct declaration *d)
         if (user->password.null) take_secret(d, user);
     }
     sort_index(d, &index, "user");
+    DECLARE_SORT(d->principals, declare_compare_names);
+}
+
+/* A file with only ACLs is no gap for ACLs, and neither is one with only topics. */
+static void complete_prefix(struct declaration *d, struct declare_prefix *prefix)
+{
+    prefix->gap.kinds = DECLARE_GAP_TOPICS | DECLARE_GAP_ACLS;
+    declare_foreach (acl, d->acls)
+        if (declare_has_prefix(acl->resource, prefix->name)) prefix->gap.kinds = DECLARE_GAP_TOPICS;
+    declare_foreach (topic, d->topics)
+        if (declare_has_prefix(topic->name, prefix->name)) prefix->gap.kinds = 0;
+    prefix->gap.text = sasl_string(declare_format(
+        &d->arena, "the files declare no topic within \"%.300s\"", sasl_string(prefix->name)));
+}
+
+const struct declare_gap *declare_find_gap(const struct declaration *declaration,
+                                           enum declare_gap_kind kind,
+                                           struct view name)
+{
+    declare_foreach (gap, declaration->gaps)
+        if ((gap->kinds & kind) != 0) return gap;
+    declare_foreach (prefix, declaration->prefixes)
+        if ((prefix->gap.kinds & kind) != 0 && declare_has_prefix(name, prefix->name))
+            return &prefix->gap;
+    return NULL;
+}
+
+/* Each file is read alone, so one with only a Secret or a prefix has passed until now. */
+static void check_not_empty(struct declaration *d)
+{
+    if (!declaration_is_empty(d) || d->principals.count > 0) return;
+    if (d->first_foreign.source != NULL)
+        declare_fail(d, d->first_foreign, "this is " DECLARE_FOREIGN_FORMAT);
+    else if (d->first_secret.source != NULL && !d->has_own_document)
+        declare_fail(d, d->first_secret, "found only a Secret; " DECLARE_EXPECTED_INPUT);
 }
 
 bool declaration_complete(struct declaration *declaration)
@@ -174,6 +209,9 @@ bool declaration_complete(struct declaration *declaration)
     sort_index(d, &d->topic_index, "topic");
     complete_schemas(d);
     complete_users(d);
+    check_not_empty(d);
+    declare_foreach (prefix, d->prefixes)
+        complete_prefix(d, prefix);
     DECLARE_SORT(d->acls, declare_compare_acls);
     declare_foreach (acl, d->acls)
         if (kept == 0 || declare_compare_acls(acl, &d->acls.items[kept - 1]) != 0)

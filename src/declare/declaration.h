@@ -7,8 +7,9 @@
 
 #include "base/arena.h"
 
-#define DECLARE_DEFAULT               (-1)  /* A number that the declaration leaves open. */
-#define DECLARE_OPTION_PARTITIONS_MAX 10000 /* In declaration_add_topic(). */
+#define DECLARE_DEFAULT               (-1)        /* A number that the declaration leaves open. */
+#define DECLARE_OPTION_PARTITIONS_MAX 10000       /* In declaration_add_topic(). */
+#define DECLARE_TEXT_MAX_BYTES        (16U << 20) /* Of all files together. */
 #define DECLARE_ERROR_BYTES           1024
 
 #define DECLARE_LIST(type)                                                                         \
@@ -47,6 +48,7 @@ struct declare_topic {
     struct declare_place place;
     int32_t partitions, replicas; /* Or DECLARE_DEFAULT. */
     declare_pairs configs;
+    struct declare_place empty_config; /* Of a key "config" without a value. */
     DECLARE_LIST(struct declare_record) records;
 };
 
@@ -105,10 +107,26 @@ struct declare_skipped {
     const char *reason;
 };
 
+enum declare_gap_kind { DECLARE_GAP_TOPICS = 1, DECLARE_GAP_ACLS = 2 };
+
+/* Input that declares nothing where something is expected, as after a template has failed. */
+struct declare_gap {
+    struct declare_place place;
+    const char *text;
+    uint32_t kinds; /* Bits of enum declare_gap_kind: what may be missing. */
+};
+
+struct declare_prefix {
+    struct view name;
+    struct declare_gap gap; /* What the files lack within it. */
+};
+
 struct declaration {
     struct arena arena;
-    DECLARE_LIST(struct view) prefixes;          /* Of the names that may be deleted. */
-    DECLARE_LIST(struct declare_topic) topics;   /* In the order of their declaration. */
+    DECLARE_LIST(struct declare_prefix) prefixes; /* Of the names that may be deleted. */
+    DECLARE_LIST(struct view) exclusions;         /* Patterns of those that may not. */
+    DECLARE_LIST(struct view) principals;      /* Sorted. Of the users, also those without SCRAM. */
+    DECLARE_LIST(struct declare_topic) topics; /* In the order of their declaration. */
     DECLARE_LIST(struct declare_schema) schemas; /* Each after those that it references. */
     DECLARE_LIST(struct declare_user) users;
     DECLARE_LIST(struct declare_acl) acls;
@@ -120,6 +138,9 @@ struct declaration {
     /* Private. */
     declare_pairs secrets;
     DECLARE_LIST(struct declare_skipped) skipped;
+    DECLARE_LIST(struct declare_gap) gaps;
+    struct declare_place first_secret, first_foreign; /* Of documents. Without a source: none. */
+    bool has_own_document;                 /* One in Dohle's format, a KafkaTopic or a KafkaUser. */
     DECLARE_LIST(struct view) named_files; /* The identities of schema and password files. */
     declare_index topic_index, schema_index;
     size_t read_bytes, expanded_bytes;
@@ -150,6 +171,12 @@ MUST_USE bool declaration_complete(struct declaration *declaration);
 MUST_USE bool declare_check_nothing_skipped(struct declaration *declaration);
 
 bool declaration_is_empty(const struct declaration *declaration);
+
+/* The empty input that may be the only reason why a complete declaration lacks something of this
+ * kind, or NULL. `name` is its topic or resource, and may be null. */
+const struct declare_gap *declare_find_gap(const struct declaration *declaration,
+                                           enum declare_gap_kind kind,
+                                           struct view name);
 
 /* In a complete declaration. NULL if there is none. O(log n). */
 const struct declare_topic *declaration_find_topic(const struct declaration *declaration,

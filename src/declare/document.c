@@ -105,6 +105,16 @@ bool declare_spells_null(struct view text)
     return text.size == 0 || view_is(text, "~") || sasl_is_ignoring_case(text, "null");
 }
 
+const char *declare_key_text(struct arena *arena, struct view key)
+{
+    uint32_t size = 0;
+    while (size < key.size && size < 300 && strchr(":= ", key.data[size]) == NULL)
+        size++;
+    bool is_cut = size + 1 < key.size;
+    return sasl_string(declare_format(arena, "%.*s%s", (int)MIN(size + 1, key.size),
+                                      sasl_string(key), is_cut ? "..." : ""));
+}
+
 static void decode_binary(struct arena *arena, struct declare_node *node)
 {
     uint8_t *packed = declare_get(arena, node->text.size);
@@ -121,10 +131,11 @@ static void read_scalar(struct parser *p, struct declare_node *node, struct view
     node->text = declare_copy(
         &p->d->arena, view_of(p->event.data.scalar.value, (uint32_t)p->event.data.scalar.length));
     node->expanded_bytes += node->text.size;
+    node->is_literal = view_is(tag, YAML_STR_TAG);
     if (!is_within_limits(p, 0, node->text.size)) return;
     if (view_is(tag, "tag:yaml.org,2002:binary"))
         decode_binary(&p->d->arena, node);
-    else if (p->event.data.scalar.style != YAML_PLAIN_SCALAR_STYLE || view_is(tag, YAML_STR_TAG))
+    else if (p->event.data.scalar.style != YAML_PLAIN_SCALAR_STYLE || node->is_literal)
         node->type = DECLARE_STRING;
     else
         node->type = declare_spells_null(node->text) ? DECLARE_NULL : DECLARE_PLAIN;
@@ -170,8 +181,8 @@ static void drop_repeated_keys(struct arena *arena, struct declare_node *node, u
         member->value = NULL;
         if (order[i].index < own && node->type != DECLARE_INVALID)
             invalidate(node, member->place,
-                       declare_format(arena, "\"%.300s\" is already on line %u%s",
-                                      sasl_string(member->key),
+                       declare_format(arena, "\"%s\" is already on line %u%s",
+                                      declare_key_text(arena, member->key),
                                       members->items[order[i - 1].index].place.line,
                                       view_is(member->key, "apiVersion")
                                           ? "; put a line with --- between two documents"
@@ -219,7 +230,7 @@ static void read_sequence(struct parser *p, struct declare_node *node, uint32_t 
     node->type = DECLARE_SEQUENCE;
     for (const struct declare_node *item; (item = read_child(p, node, depth)) != NULL;)
         *DECLARE_ADD(&p->d->arena, node->members) =
-            (struct declare_member){VIEW(""), item->place, item};
+            (struct declare_member){VIEW(""), item->place, .value = item};
 }
 
 static void read_mapping(struct parser *p, struct declare_node *node, uint32_t depth)
@@ -229,7 +240,8 @@ static void read_mapping(struct parser *p, struct declare_node *node, uint32_t d
     node->type = DECLARE_MAPPING;
     node->has_braces = p->event.data.mapping_start.style == YAML_FLOW_MAPPING_STYLE;
     for (const struct declare_node *key; (key = read_child(p, node, depth)) != NULL;) {
-        struct declare_member member = {key->text, key->place, read_child(p, node, depth)};
+        struct declare_member member = {key->text, key->place, read_child(p, node, depth),
+                                        key->is_literal};
         if (member.value == NULL) return;
         if (key->type == DECLARE_INVALID)
             invalidate(node, key->place, key->text);
@@ -309,7 +321,19 @@ static unsigned long escape_at(struct view text, uint32_t at)
     return strtoul(memcpy(digits, text.data + at + 2, 4), NULL, 16);
 }
 
-/* JSON has two things that libyaml refuses: surrogate pairs, and tabs around the document. */
+/* The character at this offset if libyaml would refuse it or take it for a line break, or 0. */
+static unsigned special_at(struct view text, uint32_t at)
+{
+    const uint8_t *c = text.data + at;
+    if (c[0] == 0x7f) return c[0];
+    if (c[0] == 0xc2 && at + 1 < text.size && c[1] < 0xa0) return c[1];
+    if ((c[0] & 0xf0) != 0xe0 || at + 2 >= text.size) return 0;
+    unsigned code = (c[0] & 0xfU) << 12 | (c[1] & 0x3fU) << 6 | (c[2] & 0x3fU);
+    return code == 0x2028 || code == 0x2029 || code >= 0xfffe ? code : 0;
+}
+
+/* Rewrites what libyaml refuses or misreads in JSON: surrogate pairs, tabs around the document, and
+ * special characters. */
 static struct view adapt_json(struct arena *arena, struct view text)
 {
     struct json_tree_error error;
@@ -322,7 +346,11 @@ static struct view adapt_json(struct arena *arena, struct view text)
         unsigned long high = escape_at(text, at) - 0xd800;
         unsigned long low = escape_at(text, at + 6) - 0xdc00;
         uint32_t size = text.data[at] == '\\' ? 2 : 1;
-        if (high < 0x400 && low < 0x400) {
+        unsigned special = special_at(text, at);
+        if (special != 0) {
+            out_format(&out, "\\u%04x", special);
+            size = 1U + (special >= 0x80) + (special >= 0x800);
+        } else if (high < 0x400 && low < 0x400) {
             out_format(&out, "\\U%08lx", 0x10000 + (high << 10) + low);
             size = 12;
         } else {
@@ -333,11 +361,40 @@ static struct view adapt_json(struct arena *arena, struct view text)
     return declare_take(arena, &out);
 }
 
+/* Fails for what libyaml would misread, or take minutes to read. */
+static bool check_text(struct parser *p)
+{
+    struct declare_place place = {p->path, 1};
+    bool is_utf8 = out_is_utf8(p->text);
+    uint32_t directives = 0;
+    for (uint32_t at = 0; at < p->text.size; at++) {
+        struct view rest = view_of(p->text.data + at, p->text.size - at);
+        uint8_t before = at > 0 ? p->text.data[at - 1] : '\n';
+        place.line += rest.data[0] == '\n';
+        if (rest.data[0] == '%')
+            directives +=
+                ((before == '\n' || before == '\r') && declare_has_prefix(rest, VIEW("%TAG"))) ||
+                declare_has_prefix(rest, view_of("%\0T\0A\0G", 7)); /* UTF-16 */
+        if (directives > DECLARE_TAG_DIRECTIVES_MAX)
+            return declare_fail(p->d, place, "there are more than %d %%TAG lines; remove them",
+                                DECLARE_TAG_DIRECTIVES_MAX);
+        if (rest.data[0] < 0x80 || !is_utf8 || !declare_begins_with_old_break(rest)) continue;
+        uint32_t size = rest.data[0] == 0xc2 ? 2 : 3;
+        if (size < rest.size && rest.data[size] != '\n' && rest.data[size] != '\r')
+            return declare_fail(
+                p->d, place,
+                "this line has an invisible line separator; remove it, or write it as \\u%04x in double quotes",
+                special_at(p->text, at));
+    }
+    return true;
+}
+
 declare_members declare_parse(struct declaration *d, const char *path, struct view text)
 {
     declare_members documents = {0};
     if (text.size == 0) return documents;
     struct parser p = {d, path, .text = adapt_json(&d->arena, text)};
+    if (!check_text(&p)) return documents;
     if (yaml_parser_initialize(&p.yaml) == 0) declare_out_of_memory();
     yaml_parser_set_input_string(&p.yaml, p.text.data, p.text.size);
     map_init(&p.anchors, d->arena.mem, map_hash(0, text));
@@ -346,7 +403,7 @@ declare_members declare_parse(struct declaration *d, const char *path, struct vi
         const struct declare_node *root = read_node(&p, 0);
         if (root != NULL && root->type != DECLARE_NULL)
             *DECLARE_ADD(&d->arena, documents) =
-                (struct declare_member){VIEW(""), root->place, root};
+                (struct declare_member){VIEW(""), root->place, .value = root};
     }
     yaml_event_delete(&p.event);
     yaml_parser_delete(&p.yaml);

@@ -5,6 +5,7 @@
 
 #include "admin/tasks/topic_guard.h"
 #include "core/acl/acl.h"
+#include "core/config.h"
 #include "declare/document.h"
 #include "declare/steps.h"
 
@@ -12,6 +13,8 @@ struct exporter {
     struct declare_plan plan; /* Only for reading the cluster. */
     yaml_emitter_t yaml;
     yaml_event_t event;
+    declare_pairs defaults; /* Those that have got their warning. */
+    bool has_uncertain_replicas;
 };
 
 /* ---- YAML ------------------------------------------------------------------------------------ */
@@ -32,19 +35,29 @@ static void emit(struct exporter *e, int initialized)
     }
 }
 
+static bool has_old_break(struct view text)
+{
+    for (uint32_t at = 0; at < text.size; at++)
+        if (declare_begins_with_old_break(view_of(text.data + at, text.size - at))) return true;
+    return false;
+}
+
 static void put(struct exporter *e, struct view text)
 {
+    bool is_plain = !declare_has_placeholder(text) && !declare_lacks_name(text);
     yaml_scalar_style_t style = YAML_ANY_SCALAR_STYLE;
     if (!out_is_utf8(text))
         declare_stop(&e->plan, DECLARE_REFUSED, DECLARE_NO_PLACE,
                      "\"%.*s\" is not UTF-8; leave it out with --skip or --prefix", SASL_ARG(text));
-    if (declare_spells_null(text) || text.data[0] == '<' || text.data[0] > '~')
+    if (declare_spells_null(text) || text.data[0] == '<' || text.data[0] > '~' ||
+        has_old_break(text))
         style = YAML_DOUBLE_QUOTED_SCALAR_STYLE;
     else if (sasl_contains(text, "\n"))
         style = YAML_LITERAL_SCALAR_STYLE;
-    emit(e, yaml_scalar_event_initialize(&e->event, NULL, NULL,
+    emit(e, yaml_scalar_event_initialize(&e->event, NULL,
+                                         is_plain ? NULL : (const yaml_char_t *)YAML_STR_TAG,
                                          text.size > 0 ? text.data : VIEW("").data, (int)text.size,
-                                         1, 1, style));
+                                         is_plain, is_plain, style));
 }
 
 static void put_pair(struct exporter *e, struct view key, struct view value)
@@ -89,11 +102,40 @@ static bool is_selected(const struct exporter *e, struct view name)
     return exports_all(e) || declare_is_in_prefix(e->plan.declaration, name);
 }
 
+/* In the file, such a value would make the next apply set it on each topic of this cluster. */
+static void warn_about_defaults(struct exporter *e, const struct topics_result *found)
+{
+    declare_foreach (entry, found->configs) {
+        const struct config_def *def = config_find(CONFIG_TOPIC, entry->name);
+        if (def == NULL || def->synonyms == NULL || def->default_text == NULL ||
+            !sasl_contains(view_of_string(configs_source_name(entry)), "BROKER_CONFIG") ||
+            declare_has_value(entry, view_of_string(def->default_text)) ||
+            !declare_pair_value(&e->defaults, entry->name).null)
+            continue;
+        *DECLARE_ADD(e->plan.arena, e->defaults) =
+            (struct declare_pair){entry->name, .value = entry->value};
+        declare_notice(
+            &e->plan, DECLARE_NO_PLACE,
+            "the file lacks %s=%.*s, which topics such as \"%.*s\" inherit from the cluster; for another cluster, run `dohle cluster set %s=%.*s` there",
+            def->name, SASL_ARG(entry->value), SASL_ARG(found->name), def->synonyms[0],
+            SASL_ARG(entry->value));
+    }
+}
+
 static void put_topic(struct exporter *e, const struct topics_result *found)
 {
     struct declare_plan *plan = &e->plan;
     const topic_metadata *topic = talk_find_topic(plan->talk, found->name);
+    struct declare_replicas replicas = declare_count_replicas(plan, topic);
     declare_pairs configs = {0};
+    if (replicas.is_uncertain && replicas.lowest > 1 && !e->has_uncertain_replicas) {
+        e->has_uncertain_replicas = true;
+        declare_notice(
+            plan, DECLARE_NO_PLACE,
+            "could not list the reassignments, so the replicas of topics such as \"%.*s\" may include some that are being moved; check with `dohle cluster rebalance --status`",
+            SASL_ARG(found->name));
+    }
+    warn_about_defaults(e, found);
     declare_foreach (entry, found->configs)
         if (declare_is_override(entry) && !entry->value.null)
             *DECLARE_ADD(plan->arena, configs) =
@@ -101,7 +143,7 @@ static void put_topic(struct exporter *e, const struct topics_result *found)
     DECLARE_SORT(configs, declare_compare_names);
     begin_mapping(e, found->name, YAML_BLOCK_MAPPING_STYLE);
     put_pair(e, VIEW("partitions"), declare_number(plan, topic->partitions.count));
-    put_pair(e, VIEW("replicas"), declare_number(plan, declare_replication_factor(topic)));
+    put_pair(e, VIEW("replicas"), declare_number(plan, replicas.lowest));
     if (configs.count > 0) {
         begin_mapping(e, VIEW("config"), YAML_BLOCK_MAPPING_STYLE);
         declare_foreach (config, configs)
@@ -115,7 +157,7 @@ static void put_topics(struct exporter *e)
 {
     struct declare_plan *plan = &e->plan;
     declare_names names = {0};
-    if (!declare_fetch_metadata(plan)) return;
+    if (!declare_fetch_replicas(plan)) return;
     struct view registry = topic_guard_registry_topic(plan->talk);
     declare_foreach (topic, plan->talk->metadata->topics) {
         struct view rest = topic->name;
@@ -236,7 +278,7 @@ static void put_users(struct exporter *e)
 static void put_quotas(struct exporter *e)
 {
     if (!exports_all(e)) return;
-    declare_quotas quotas = declare_fetch_quotas(&e->plan);
+    declare_quotas quotas = declare_fetch_quotas(&e->plan, DECLARE_REQUIRED);
     if (quotas.count == 0) return;
     begin_sequence(e, VIEW("quotas"));
     for (uint32_t at = 0; at < quotas.count;) {
@@ -263,7 +305,7 @@ static void put_acls(struct exporter *e)
     struct arena *arena = e->plan.arena;
     declare_acls acls;
     uint32_t count = 0;
-    (void)declare_fetch_acls(&e->plan, &acls);
+    (void)declare_fetch_acls(&e->plan, DECLARE_REQUIRED, &acls);
     declare_foreach (acl, acls)
         if (exports_all(e) || declare_owns_acl(e->plan.declaration, acl))
             acls.items[count++] = *acl;
@@ -307,7 +349,7 @@ enum declare_result declare_export(struct talk *talk,
     if (prefix_count > 0) {
         begin_sequence(&e, VIEW("prefix"));
         for (uint32_t i = 0; i < prefix_count; i++) {
-            *DECLARE_ADD(&talk->arena, scope.prefixes) = prefixes[i];
+            DECLARE_ADD(&talk->arena, scope.prefixes)->name = prefixes[i];
             put(&e, prefixes[i]);
         }
         end_sequence(&e);

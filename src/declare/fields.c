@@ -6,6 +6,8 @@
 #include "text/nearest.h"
 
 #define MISPLACED_BINARY "!!binary can only be a whole key, value or header"
+#define PLACEHOLDER                                                                                \
+    "has a placeholder; replace it first, such as with `envsubst` or `helm template`, or write !!str before a name that is meant as it is"
 
 static const declare_members no_members;
 
@@ -20,7 +22,8 @@ static bool is_present(struct declaration *d, declare_field *field)
 static const char *label(struct declaration *d, declare_field *field)
 {
     if (field->key.size == 0) return "this";
-    return sasl_string(declare_format(&d->arena, "\"%.300s\"", sasl_string(field->key)));
+    return sasl_string(
+        declare_format(&d->arena, "\"%s\"", declare_key_text(&d->arena, field->key)));
 }
 
 static const char *join(struct declaration *d, const char *const *words)
@@ -40,6 +43,32 @@ declare_field *fields_get(declare_field *mapping, const char *key)
     declare_foreach (member, mapping->value->members)
         if (view_is(member->key, key) && member->value->type != DECLARE_NULL) return member;
     return NULL;
+}
+
+declare_field *fields_get_empty(declare_field *mapping, const char *key)
+{
+    if (mapping == NULL) return NULL;
+    declare_foreach (member, mapping->value->members)
+        if (view_is(member->key, key) && member->value->type == DECLARE_NULL) return member;
+    return NULL;
+}
+
+void fields_refuse_empty(struct declaration *d, declare_field *mapping, const char *key)
+{
+    declare_field *field = fields_get_empty(mapping, key);
+    if (field != NULL)
+        declare_fail(
+            d, field->place,
+            "\"%s\" is empty, as after a variable that is not set; give it a value, or remove the key",
+            key);
+}
+
+void fields_note_gap(struct declaration *d, declare_field *mapping, const char *key, uint32_t kinds)
+{
+    declare_field *field = fields_get_empty(mapping, key);
+    if (field == NULL) return;
+    struct view text = declare_format(&d->arena, "\"%s\" is empty", key);
+    declare_note_gap(d, (struct declare_gap){field->place, sasl_string(text), kinds});
 }
 
 declare_field *fields_require(struct declaration *d, declare_field *mapping, const char *key)
@@ -147,11 +176,27 @@ void fields_check_name(struct declaration *d, struct declare_place place, struct
         declare_fail(d, place, "a name must be text of 1 to %d bytes", INT16_MAX);
 }
 
+void fields_refuse_placeholder(struct declaration *d, declare_field *field)
+{
+    if (is_present(d, field) && !field->value->is_literal &&
+        declare_has_placeholder(field->value->text))
+        declare_fail(d, field->place, "%s " PLACEHOLDER, label(d, field));
+}
+
 struct view fields_name(struct declaration *d, declare_field *field)
 {
     struct view name = fields_text(d, field);
     if (!name.null) fields_check_name(d, field->place, name);
+    fields_refuse_placeholder(d, field);
     return name;
+}
+
+struct view fields_key_name(struct declaration *d, declare_field *field)
+{
+    fields_check_name(d, field->place, field->key);
+    if (!field->has_literal_key && declare_has_placeholder(field->key))
+        declare_fail(d, field->place, "this name " PLACEHOLDER);
+    return field->key;
 }
 
 int64_t fields_integer(struct declaration *d, declare_field *field, int64_t min, int64_t max)

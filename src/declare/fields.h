@@ -14,6 +14,18 @@ typedef const struct declare_member declare_field;
 declare_field *fields_get(declare_field *mapping, const char *key);
 declare_field *fields_require(struct declaration *d, declare_field *mapping, const char *key);
 
+/* The member if it is written without a value, or else NULL. */
+declare_field *fields_get_empty(declare_field *mapping, const char *key);
+
+/* Fails for such a member, where its absence would mean more than any value. */
+void fields_refuse_empty(struct declaration *d, declare_field *mapping, const char *key);
+
+/* Notes such a member for declare_find_gap(). */
+void fields_note_gap(struct declaration *d,
+                     declare_field *mapping,
+                     const char *key,
+                     uint32_t kinds);
+
 /* Never NULL. fields_items() takes anything but a sequence for a sequence of one item. */
 const declare_members *fields_members(struct declaration *d, declare_field *field);
 const declare_members *fields_items(struct declaration *d, declare_field *field);
@@ -25,10 +37,13 @@ void fields_check_leniently(struct declaration *d,
                             declare_field *mapping,
                             const char *const *known);
 
-/* Absent: the null view. A name fits a string of the protocol, and is not empty. */
+/* Absent: the null view. A name fits a string of the protocol, is not empty, and has no
+ * placeholder. fields_key_name() takes it from the field's key. */
 struct view fields_text(struct declaration *d, declare_field *field);
 struct view fields_name(struct declaration *d, declare_field *field);
+struct view fields_key_name(struct declaration *d, declare_field *field);
 void fields_check_name(struct declaration *d, struct declare_place place, struct view name);
+void fields_refuse_placeholder(struct declaration *d, declare_field *field);
 
 /* Absent: DECLARE_DEFAULT. `min` is not negative. */
 int64_t fields_integer(struct declaration *d, declare_field *field, int64_t min, int64_t max);

@@ -55,8 +55,11 @@ const char *declare_read_named_file(struct declaration *d, declare_field *field,
     int result =
         file_read_all(name, (uint32_t)(DECLARE_TEXT_MAX_BYTES - d->read_bytes), &d->arena, &text);
     if (result != 0)
-        return sasl_string(
-            declare_format(&d->arena, "could not read %s: %s", name, describe_error(d, -result)));
+        return sasl_string(declare_format(
+            &d->arena, "could not read %s: %s",
+            view_is(field->key, "file") ? name
+                                        : "its password-file, whose path is relative to this file",
+            describe_error(d, -result)));
     d->read_bytes += text.size;
     *DECLARE_ADD(&d->arena, d->named_files) = identity_of(d, name);
     (void)sasl_skip(&text, "\xef\xbb\xbf");
@@ -72,6 +75,13 @@ static bool has_key_like(declare_field *document, const char *const *keys)
         declare_foreach (member, document->value->members)
             if (nearest_distance(member->key, view_of_string(*keys)) <= 1) return true;
     return false;
+}
+
+static bool is_native(declare_field *document)
+{
+    return has_key_like(document, DECLARE_WORDS(DECLARE_OWN_KEYS)) ||
+           (document->value->members.count == 1 &&
+            view_is(document->value->members.items->key, "exclude"));
 }
 
 static void load_text(struct load *load, const char *path, struct view text)
@@ -93,7 +103,7 @@ static void load_text(struct load *load, const char *path, struct view text)
                 declare_note_skipped(
                     d, document->place,
                     "a key such as \"topics\" is skipped in a document with a \"kind\"");
-        } else if (load->depth == 0 || has_key_like(document, DECLARE_SECTIONS)) {
+        } else if (load->depth == 0 || is_native(document)) {
             declare_read_native(d, document);
             load->documents++;
         } else {
@@ -136,12 +146,20 @@ static void load_folder(struct load *load, const char *path)
     if (++load->depth > FOLDER_DEPTH_MAX)
         declare_fail(d, (struct declare_place){path, 0},
                      "folders are nested more than %d levels deep", FOLDER_DEPTH_MAX);
+    bool is_empty = true;
     for (int i = 0; i < count; i++) {
+        is_empty &= entries[i]->d_name[0] == '.';
         if (entries[i]->d_name[0] != '.' && declare_is_valid(d))
             load_path(load, sasl_string(declare_format(&d->arena, "%s%s%s", path, slash,
                                                        entries[i]->d_name)));
         free(entries[i]);
     }
+    if (is_empty)
+        declare_note_gap(
+            d, (struct declare_gap){
+                   {path, 0},
+                   "this folder is empty", DECLARE_GAP_TOPICS | DECLARE_GAP_ACLS
+        });
     load->depth--;
     free(entries);
 }
@@ -174,10 +192,12 @@ static void load_path(struct load *load, const char *path)
 
 static bool finish(const struct load *load, const char *path)
 {
+    if (load->documents == 0 && load->d->first_foreign.source != NULL)
+        declare_fail(load->d, load->d->first_foreign,
+                     "found nothing to declare, because this is " DECLARE_FOREIGN_FORMAT);
     if (load->documents == 0)
-        declare_fail(
-            load->d, (struct declare_place){path, 0},
-            "found nothing to declare; expected YAML with \"topics:\", a KafkaTopic or a KafkaUser");
+        declare_fail(load->d, (struct declare_place){path, 0},
+                     "found nothing to declare; " DECLARE_EXPECTED_INPUT);
     return declare_is_valid(load->d);
 }
 

@@ -3,6 +3,7 @@
 #include "declare/steps.h"
 
 #define REPORTED_FAILURES_MAX 10
+#define NAMED_CREATIONS_MAX   20
 
 static const struct step {
     void (*plan)(struct declare_plan *plan);
@@ -114,6 +115,22 @@ bool declare_check(struct declare_plan *plan,
     return false;
 }
 
+void declare_refuse_empty(struct declare_plan *plan, const struct declare_gap *gap)
+{
+    if (gap == NULL || plan->options.on_empty == DECLARE_EMPTY_ALLOW || plan->has_reported_empty)
+        return;
+    plan->has_reported_empty = true;
+    if (plan->options.on_empty == DECLARE_EMPTY_WARN) {
+        declare_notice(plan, gap->place, "%s, so the deletions need --allow-empty", gap->text);
+        return;
+    }
+    declare_stop(plan, DECLARE_REFUSED, gap->place,
+                 "%s, so --delete-extra could delete what was meant to be declared", gap->text);
+    declare_hint(
+        plan,
+        "check that all files are there and were rendered; `dohle apply --dry-run` shows the deletions, and --allow-empty permits them");
+}
+
 /* A broker is usually a millisecond behind its controller, so the first pauses are short. */
 bool declare_pause(struct declare_plan *plan, uint32_t *retries, struct view awaited)
 {
@@ -173,10 +190,41 @@ static void verify(struct declare_plan *plan, enum declare_kind kind)
     }
 }
 
+/* Before the requests, because a response can be lost. */
+static void warn_of_new_access(struct declare_plan *plan, enum declare_kind kind)
+{
+    uint32_t count = 0;
+    if (!plan->options.warns_of_new_access || (kind != DECLARE_USERS && kind != DECLARE_ACLS))
+        return;
+    declare_foreach (change, plan->changes) {
+        if (change->kind != kind || change->action != DECLARE_CREATE ||
+            ++count > NAMED_CREATIONS_MAX)
+            continue;
+        const struct declare_user *user = change->item;
+        const struct declare_acl *acl = change->item;
+        if (kind == DECLARE_USERS)
+            declare_notice(
+                plan, user->place,
+                "creating user \"%s\", which this existing cluster lacks; if it was deleted on purpose, remove it from the file and run `dohle user delete %s`",
+                sasl_string(user->name), sasl_string(user->name));
+        else
+            declare_notice(
+                plan, acl->place,
+                "creating an ACL that this existing cluster lacks; if it was deleted on purpose, remove it from the file and run `%s`",
+                declare_acl_removal(plan->arena, acl));
+    }
+    if (count > NAMED_CREATIONS_MAX)
+        declare_notice(
+            plan, DECLARE_NO_PLACE,
+            "creating %u more %s that this existing cluster lacks; the audit trail names them",
+            count - NAMED_CREATIONS_MAX, kind == DECLARE_USERS ? "users" : "ACLs");
+}
+
 enum declare_result declare_execute(struct declare_plan *plan)
 {
     for (enum declare_kind kind = 0; kind < DECLARE_KINDS && declare_is_ok(plan); kind++) {
         if (first_change(plan, kind) == NULL) continue;
+        warn_of_new_access(plan, kind);
         steps[kind].execute(plan);
         verify(plan, kind);
     }

@@ -44,6 +44,9 @@ struct declare_plan {
     struct planned_topic *topics; /* For each declared one. */
     int32_t *versions; /* For each declared schema. 0: not registered. -1: the latest is used. */
     struct topic_requests *topic_requests;
+    /* Before and after the metadata was read. NULL: not needed, or unknown. */
+    const struct list_partition_reassignments_response *reassignments[2];
+    bool has_reported_empty;
 };
 
 /* Changes nothing, and lets the cluster validate what it can. Returns `result`; unless that is

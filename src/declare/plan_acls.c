@@ -1,5 +1,5 @@
 /* plan_acls.c - creates and deletes ACLs. See steps.h. */
-#include "admin/resources/acls.h"
+#include "admin/resources/acls_check.h"
 #include "core/acl/acl.h"
 #include "declare/steps.h"
 
@@ -28,12 +28,60 @@ static void show(struct declare_plan *plan,
 /* Deleting a DENY would grant access, and a mirror protects its topics with one. */
 static void plan_undeclared(struct declare_plan *plan, const struct declare_acl *acl)
 {
+    const struct declaration *d = plan->declaration;
+    bool is_in_prefix = declare_owns_acl(d, acl);
+    bool is_of_user = declare_owns_principal(d, acl->principal);
+    bool goes_with_user = is_of_user && plan->options.delete_user_acls;
     const char *reason = NULL;
+    if (!is_in_prefix && !is_of_user) return;
     if (acl->permission == ACL_DENY)
         reason = "not declared; only `dohle acl remove` deletes a DENY";
-    else if (!plan->options.delete_acls)
+    else if (acl->resource_type != ACL_CLUSTER && declare_is_excluded(d, acl->resource))
+        reason = "excluded";
+    else if (!goes_with_user && !is_in_prefix)
+        reason = "not declared; see --delete-extra user-acls";
+    else if (!goes_with_user && !plan->options.delete_acls)
         reason = "not declared; see --delete-extra acls";
+    else
+        declare_refuse_empty(plan, declare_find_gap(d, DECLARE_GAP_ACLS,
+                                                    goes_with_user ? VIEW_NULL : acl->resource));
     show(plan, reason == NULL ? DECLARE_DELETE : DECLARE_KEEP, acl, reason);
+}
+
+typedef DECLARE_LIST(struct access_control_entry_record) acl_records;
+
+static struct acls records_of(struct declare_plan *plan, enum declare_action action)
+{
+    acl_records records = {0};
+    declare_foreach (change, plan->changes)
+        if (change->kind == DECLARE_ACLS && change->action == action)
+            *DECLARE_ADD(plan->arena, records) = declare_acl_record(change->item);
+    return (struct acls){records.items, (int32_t)records.count};
+}
+
+static void warn_about_effects(struct declare_plan *plan, const declare_acls *existing)
+{
+    struct acls_changes changes = {.added = records_of(plan, DECLARE_CREATE),
+                                   .deleted = records_of(plan, DECLARE_DELETE)};
+    acl_records before = {0};
+    acl_records after = {0};
+    declare_acls deleted = {0};
+    if (changes.added.count + changes.deleted.count == 0) return;
+    /* The broker's settings are asked for by its id. */
+    if (plan->talk->metadata == NULL && !declare_fetch_metadata(plan)) return;
+    declare_foreach (change, plan->changes)
+        if (change->kind == DECLARE_ACLS && change->action == DECLARE_DELETE)
+            *DECLARE_ADD(plan->arena, deleted) = *(const struct declare_acl *)change->item;
+    declare_foreach (acl, *existing) {
+        *DECLARE_ADD(plan->arena, before) = declare_acl_record(acl);
+        if (DECLARE_FIND(deleted, acl, declare_compare_acls) == NULL)
+            *DECLARE_ADD(plan->arena, after) = declare_acl_record(acl);
+    }
+    declare_foreach (acl, changes.added)
+        *DECLARE_ADD(plan->arena, after) = *acl;
+    changes.before = (struct acls){before.items, (int32_t)before.count};
+    changes.after = (struct acls){after.items, (int32_t)after.count};
+    acls_check_changes(plan->talk, &changes);
 }
 
 static void report_no_authorizer(struct declare_plan *plan)
@@ -54,18 +102,21 @@ void declare_plan_acls(struct declare_plan *plan)
 {
     const struct declaration *d = plan->declaration;
     declare_acls existing;
-    if (d->acls.count == 0 && !plan->options.delete_acls) return;
-    if (!declare_fetch_acls(plan, &existing)) {
+    bool is_required =
+        d->acls.count > 0 || plan->options.delete_acls || plan->options.delete_user_acls;
+    bool owns_some = declare_updates(plan) && d->prefixes.count + d->principals.count > 0;
+    if (!is_required && !owns_some) return;
+    if (!declare_fetch_acls(plan, is_required ? DECLARE_REQUIRED : DECLARE_IF_ALLOWED, &existing)) {
         report_no_authorizer(plan);
         return;
     }
     declare_foreach (acl, d->acls)
         if (DECLARE_FIND(existing, acl, declare_compare_acls) == NULL)
             show(plan, DECLARE_CREATE, acl, NULL);
+    if (!declare_updates(plan)) return;
     declare_foreach (acl, existing)
-        if (declare_updates(plan) && declare_owns_acl(d, acl) &&
-            DECLARE_FIND(d->acls, acl, declare_compare_acls) == NULL)
-            plan_undeclared(plan, acl);
+        if (DECLARE_FIND(d->acls, acl, declare_compare_acls) == NULL) plan_undeclared(plan, acl);
+    if (!plan->is_verification && declare_is_ok(plan)) warn_about_effects(plan, &existing);
 }
 
 static void create_some(struct declare_plan *plan,
@@ -96,7 +147,7 @@ static void delete_some(struct declare_plan *plan, const struct acls *acls)
 
 static void execute(struct declare_plan *plan, enum declare_action action, uint32_t per_request)
 {
-    DECLARE_LIST(struct access_control_entry_record) records = {0};
+    acl_records records = {0};
     DECLARE_LIST(struct declare_place) places = {0};
     declare_foreach (change, plan->changes) {
         if (change->kind != DECLARE_ACLS || change->action != action) continue;

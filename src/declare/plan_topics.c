@@ -208,6 +208,7 @@ static const char *protection_of(const struct declare_plan *plan, const struct t
     const struct topic_requests *requests = plan->topic_requests;
     struct view name = found->name;
     if (!declare_is_in_prefix(plan->declaration, name)) return "outside the declared prefixes";
+    if (declare_is_excluded(plan->declaration, name)) return "excluded";
     if (name.data[0] == '_' || talk_find_topic(plan->talk, name)->is_internal ||
         view_equal(name, requests->registry_topic))
         return "internal";
@@ -234,7 +235,7 @@ static double double_of(struct view value)
 }
 
 /* Brokers return a value as they have parsed it: 0.00010 is 1.0E-4 on Kafka. */
-static bool has_value(const configs_entry *entry, struct view wanted)
+bool declare_has_value(const configs_entry *entry, struct view wanted)
 {
     const struct config_def *def = config_find(CONFIG_TOPIC, entry->name);
     struct view value = entry->value;
@@ -267,7 +268,7 @@ bool declare_config_matches(const struct declare_options *options,
         config_parse_int64(config->value, &wanted) && config_parse_int64(value, &found) &&
         found == options->replicas_max && wanted > found)
         return true;
-    return has_value(&(configs_entry){.name = config->name, .value = value}, config->value);
+    return declare_has_value(&(configs_entry){.name = config->name, .value = value}, config->value);
 }
 
 /* Adds the property to the last change if that is the same action on this topic. */
@@ -279,16 +280,18 @@ static void show(struct declare_plan *plan,
 {
     struct declare_change *last =
         plan->changes.count > 0 ? &plan->changes.items[plan->changes.count - 1] : NULL;
-    if (last == NULL || last->action != action || !view_equal(last->name, topic->name))
+    if (last == NULL || last->action != action || last->reason != reason ||
+        !view_equal(last->name, topic->name))
         declare_add_change(plan, DECLARE_TOPICS, action, topic->name)->reason = reason;
     declare_add_property(plan, property.name, property.from, property.to);
 }
 
 static void plan_partitions(struct declare_plan *plan,
                             const struct declare_topic *topic,
-                            int32_t count)
+                            const topic_metadata *metadata)
 {
     const char *name = sasl_string(topic->name);
+    int32_t count = metadata->partitions.count;
     if (topic->partitions == DECLARE_DEFAULT || topic->partitions == count) return;
     if (topic->partitions < count) {
         declare_stop(plan, DECLARE_REFUSED, topic->place,
@@ -298,6 +301,17 @@ static void plan_partitions(struct declare_plan *plan,
             plan,
             "declare %d partitions, or give up the topic's records with `dohle topic delete %s`",
             count, name);
+        return;
+    }
+    /* A controller gives a new partition as many replicas as an old one has at that moment. */
+    if (declare_count_replicas(plan, metadata).has_extra) {
+        declare_stop(
+            plan, DECLARE_REFUSED, topic->place,
+            "topic \"%s\" is being reassigned, so new partitions would get too many replicas",
+            name);
+        declare_hint(
+            plan,
+            "apply again when `dohle cluster rebalance --status` shows no move, or first run `dohle cluster rebalance --cancel`");
         return;
     }
     declare_notice(plan, topic->place,
@@ -313,14 +327,25 @@ static void plan_partitions(struct declare_plan *plan,
 
 static void check_replicas(struct declare_plan *plan,
                            const struct declare_topic *topic,
-                           int32_t replicas)
+                           struct declare_replicas found)
 {
     const char *name = sasl_string(topic->name);
-    if (topic->replicas == DECLARE_DEFAULT ||
-        (replicas <= topic->replicas && replicas >= limit_replicas(plan, topic->replicas)))
+    int32_t replicas = found.lowest;
+    if (topic->replicas == DECLARE_DEFAULT) return;
+    if (replicas <= topic->replicas && replicas >= limit_replicas(plan, topic->replicas)) {
+        if (found.highest > topic->replicas)
+            show(plan, topic, DECLARE_KEEP,
+                 "only some partitions; see `dohle cluster rebalance --lower-replication-factor`",
+                 (struct declare_property){VIEW("replicas"), declare_number(plan, found.highest),
+                                           VIEW_NULL});
         return;
+    }
     declare_stop(plan, DECLARE_REFUSED, topic->place,
                  "topic \"%s\" has replication factor %d, not %d", name, replicas, topic->replicas);
+    if (replicas > topic->replicas && found.is_uncertain)
+        declare_hint(
+            plan,
+            "a reassignment adds replicas for a while; check with `dohle cluster rebalance --status`");
     if (replicas > topic->replicas)
         declare_hint(plan,
                      "first run `dohle cluster rebalance --topic %s --lower-replication-factor %d`",
@@ -344,7 +369,8 @@ static void plan_configs(struct declare_plan *plan,
         struct view value = wanted_value(plan, config);
         bool is_set = declare_is_override(entry);
         note_config(plan, topic, config->name, value);
-        if (is_set && (has_value(entry, value) || has_value(entry, config->value))) continue;
+        if (is_set && (declare_has_value(entry, value) || declare_has_value(entry, config->value)))
+            continue;
         *DECLARE_ADD(plan->arena, changes) =
             (configs_change){config->name, CONFIGS_SET, .value = value};
         show(plan, topic, DECLARE_ALTER, NULL,
@@ -355,9 +381,12 @@ static void plan_configs(struct declare_plan *plan,
             continue;
         show(plan, topic, reason == NULL ? DECLARE_UNSET : DECLARE_KEEP, reason,
              (struct declare_property){entry->name, entry->value, VIEW_NULL});
-        if (reason == NULL)
-            *DECLARE_ADD(plan->arena, changes) =
-                (configs_change){entry->name, CONFIGS_DELETE, .value = VIEW_NULL};
+        if (reason != NULL) continue;
+        if (topic->empty_config.line > 0)
+            declare_refuse_empty(
+                plan, &(struct declare_gap){topic->empty_config, "\"config\" is empty", 0});
+        *DECLARE_ADD(plan->arena, changes) =
+            (configs_change){entry->name, CONFIGS_DELETE, .value = VIEW_NULL};
     }
     if (changes.count > 0)
         *DECLARE_ADD(plan->arena, plan->topic_requests->alterations) =
@@ -376,8 +405,8 @@ static void plan_declared(struct declare_plan *plan,
         declare_add_change(plan, DECLARE_TOPICS, DECLARE_KEEP, topic->name)->reason =
             "mirrored or being restored";
     } else if (declare_updates(plan)) {
-        check_replicas(plan, topic, declare_replication_factor(metadata));
-        plan_partitions(plan, topic, metadata->partitions.count);
+        check_replicas(plan, topic, declare_count_replicas(plan, metadata));
+        plan_partitions(plan, topic, metadata);
         plan_configs(plan, topic, found);
     }
     declare_foreach (entry, found->configs)
@@ -399,6 +428,8 @@ static void plan_undeclared(struct declare_plan *plan, const struct topics_resul
                        found->name)
         ->reason = reason;
     if (reason != NULL) return;
+    declare_refuse_empty(plan,
+                         declare_find_gap(plan->declaration, DECLARE_GAP_TOPICS, found->name));
     *DECLARE_ADD(plan->arena, plan->topic_requests->deletions) = found->name;
     *DECLARE_ADD(plan->arena, plan->topic_requests->deletion_ids) =
         talk_find_topic(plan->talk, found->name)->topic_id;
@@ -449,7 +480,7 @@ static void read_guards(struct declare_plan *plan)
 void declare_plan_topics(struct declare_plan *plan)
 {
     DECLARE_ARRAY(plan->arena, plan->topic_requests, 1);
-    if (!declare_fetch_metadata(plan)) return;
+    if (!declare_fetch_replicas(plan)) return;
     if (declare_updates(plan)) read_guards(plan);
     plan_missing(plan);
     if (declare_is_ok(plan)) plan_existing(plan);

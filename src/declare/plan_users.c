@@ -2,6 +2,8 @@
 #include "declare/steps.h"
 #include "security/sasl/crypto.h"
 
+#define USERS_PER_REQUEST 500U
+
 /* A start leaves an existing user alone, whose password may have been replaced. But each mechanism
  * needs a request of its own, so it completes a user who has only the first of the two. A new
  * password also replaces that of an undeclared mechanism, or the old one would still work. */
@@ -33,6 +35,11 @@ static void plan_user(struct declare_plan *plan, const struct declare_user *user
         declare_stop(plan, DECLARE_REFUSED, user->place,
                      "the password of \"%s\" must be one line of UTF-8 text, without a line break",
                      name);
+    } else if (declare_is_placeholder(user->password)) {
+        declare_stop(
+            plan, DECLARE_REFUSED, user->place,
+            "the password of \"%s\" is a placeholder; replace it first, or set it with `dohle user set %s`",
+            name, name);
     } else if (!sasl_in_range(user->name, ' ', '~')) {
         declare_stop(plan, DECLARE_REFUSED, user->place,
                      "a SCRAM user name must be printable ASCII");
@@ -53,6 +60,20 @@ static void plan_user(struct declare_plan *plan, const struct declare_user *user
     }
 }
 
+static void show_undeclared(struct declare_plan *plan,
+                            const struct declare_user *user,
+                            uint32_t existing)
+{
+    for (enum sasl_mechanism mechanism = SASL_SCRAM_SHA_256; mechanism <= SASL_SCRAM_SHA_512;
+         mechanism++) {
+        if ((existing & ~user->mechanisms & 1U << mechanism) == 0) continue;
+        declare_add_change(plan, DECLARE_USERS, DECLARE_KEEP, user->name)->reason =
+            "not declared; see `dohle help user delete`";
+        declare_add_property(plan, VIEW("credential"),
+                             view_of_string(sasl_mechanism_name(mechanism)), VIEW_NULL);
+    }
+}
+
 void declare_plan_users(struct declare_plan *plan)
 {
     if (plan->declaration->users.count == 0) return;
@@ -61,22 +82,41 @@ void declare_plan_users(struct declare_plan *plan)
     declare_foreach (user, plan->declaration->users) {
         const struct declare_user *found = DECLARE_FIND(existing, user, declare_compare_names);
         plan_user(plan, user, found != NULL ? found->mechanisms : 0);
+        if (found != NULL && declare_updates(plan)) show_undeclared(plan, user, found->mechanisms);
     }
 }
 
-void declare_execute_users(struct declare_plan *plan)
+typedef DECLARE_LIST(struct users_credential) credential_list;
+
+static void set_credentials(struct declare_plan *plan, enum sasl_mechanism mechanism)
 {
+    credential_list credentials = {0};
+    DECLARE_LIST(struct declare_place) places = {0};
+    int16_t errors[USERS_PER_REQUEST];
     declare_foreach (change, plan->changes) {
-        if (change->kind != DECLARE_USERS) continue;
+        if (change->kind != DECLARE_USERS || change->action == DECLARE_KEEP) continue;
         const struct declare_user *user = change->item;
         declare_foreach (property, change->properties) {
-            struct users_credential credential = {
-                user->name, user->password, sasl_mechanism_of(property->to), SCRAM_ITERATIONS_MIN};
-            int16_t error = KAFKA_NONE;
-            if (!declare_responded(plan, users_set(plan->talk, &credential, &error)) ||
-                !declare_check(plan, user->place, VIEW("could not set the password"), error,
-                               VIEW_NULL))
-                return;
+            if (sasl_mechanism_of(property->to) != mechanism) continue;
+            *DECLARE_ADD(plan->arena, places) = user->place;
+            *DECLARE_ADD(plan->arena, credentials) = (struct users_credential){
+                user->name, user->password, mechanism, SCRAM_ITERATIONS_MIN};
         }
     }
+    for (uint32_t at = 0; at < credentials.count && declare_is_ok(plan); at += USERS_PER_REQUEST) {
+        uint32_t count = MIN(credentials.count - at, USERS_PER_REQUEST);
+        if (!declare_responded(
+                plan, users_set_all(plan->talk, credentials.items + at, (int32_t)count, errors)))
+            return;
+        for (uint32_t i = 0; i < count && declare_is_ok(plan); i++)
+            (void)declare_check(plan, places.items[at + i], VIEW("could not set the password"),
+                                errors[i], VIEW_NULL);
+    }
+}
+
+/* needed_mechanisms() relies on this order. */
+void declare_execute_users(struct declare_plan *plan)
+{
+    set_credentials(plan, SASL_SCRAM_SHA_256);
+    set_credentials(plan, SASL_SCRAM_SHA_512);
 }

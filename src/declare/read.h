@@ -4,7 +4,13 @@
 #include "declare/fields.h"
 
 #define DECLARE_PARTITIONS_MAX 1000000
-#define DECLARE_SECTIONS       DECLARE_WORDS("topics", "schemas", "users", "acls", "quotas", "prefix")
+/* These show that a document in a folder has Dohle's format. Other tools also have "exclude". */
+#define DECLARE_OWN_KEYS "topics", "schemas", "users", "acls", "quotas", "prefix"
+#define DECLARE_SECTIONS DECLARE_WORDS(DECLARE_OWN_KEYS, "exclude")
+
+#define DECLARE_EXPECTED_INPUT "expected YAML with \"topics:\", a KafkaTopic or a KafkaUser"
+#define DECLARE_FOREIGN_FORMAT                                                                     \
+    "another tool's format; only kafka.strimzi.io is read, and `dohle export` writes a file for a running cluster"
 
 /* read_native.c: a document in Dohle's format. */
 void declare_read_native(struct declaration *d, declare_field *document);
@@ -23,6 +29,9 @@ void declare_add_config(struct declaration *d,
                         struct declare_topic *topic,
                         struct declare_pair config);
 
+/* For declare_owns_principal(). Returns the principal. */
+struct view declare_add_principal(struct declaration *d, struct view user);
+
 /* The password is that of the user's default variable. */
 struct declare_user *declare_add_user(struct declaration *d,
                                       struct view name,
@@ -40,5 +49,6 @@ void declare_read_operations(struct declaration *d,
 void declare_read_quota(struct declaration *d, struct declare_quota quota, declare_field *value);
 
 /* load.c: the file that a field names, relative to the field's own. Returns NULL, or the problem.
+ * That has the path only for the key "file", because another may have been given the secret itself.
  */
 const char *declare_read_named_file(struct declaration *d, declare_field *field, struct view *out);

@@ -39,8 +39,8 @@ void declare_add_config(struct declaration *d,
     if (config.value.null)
         declare_fail(
             d, config.place,
-            "\"%.100s\" needs a value, after a colon and a space; within braces, put a value with a comma in quotes",
-            name);
+            "\"%s\" needs a value, after a colon and a space; within braces, put a value with a comma in quotes",
+            declare_key_text(&d->arena, config.name));
     if (config.value.size > INT16_MAX)
         declare_fail(d, config.place, "the value of \"%.100s\" has more than %d bytes", name,
                      INT16_MAX);
@@ -67,6 +67,7 @@ void declare_add_config(struct declaration *d,
 static struct view config_value(struct declaration *d, declare_field *field)
 {
     struct out list;
+    fields_refuse_placeholder(d, field);
     if (field->value->type != DECLARE_SEQUENCE) return fields_text(d, field);
     out_init(&list, d->arena.mem);
     declare_foreach (item, field->value->members) {
@@ -90,6 +91,8 @@ struct declare_topic *declare_read_topic(struct declaration *d,
     topic->partitions =
         (int32_t)fields_integer(d, fields_get(spec, "partitions"), 1, DECLARE_PARTITIONS_MAX);
     topic->replicas = (int32_t)fields_integer(d, fields_get(spec, "replicas"), 1, INT16_MAX);
+    declare_field *empty = fields_get_empty(spec, "config");
+    if (empty != NULL) topic->empty_config = empty->place;
     const declare_members *configs = fields_members(d, fields_get(spec, "config"));
     declare_foreach (config, *configs)
         declare_add_config(
@@ -105,6 +108,13 @@ void declare_password_from_variable(struct declaration *d,
     user->password = value.size > 0 ? declare_copy(&d->arena, value) : VIEW_NULL;
     user->no_password = sasl_string(
         declare_format(&d->arena, "set the environment variable %s", sasl_string(variable)));
+}
+
+struct view declare_add_principal(struct declaration *d, struct view user)
+{
+    struct view principal = declare_format(&d->arena, "User:%s", sasl_string(user));
+    *DECLARE_ADD(&d->arena, d->principals) = principal;
+    return principal;
 }
 
 struct declare_user *declare_add_user(struct declaration *d,

@@ -1,4 +1,6 @@
 /* read_native.c - Dohle's own format. See read.h. */
+#include <string.h>
+
 #include "core/acl/acl.h"
 #include "core/config.h"
 #include "declare/read.h"
@@ -7,6 +9,8 @@
 #define QUOTA_KEYS                                                                                 \
     "producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate",  \
         "connection_creation_rate"
+#define NO_PASSWORD_HERE                                                                           \
+    "a password does not belong in this file; use \"password-file: PATH\" or \"password-env: NAME\""
 /* In the order of enum acl_type. */
 #define RESOURCE_KEYS "topic", "group", "cluster", "transactional-id", "delegation-token", "user"
 
@@ -108,8 +112,7 @@ static void read_schema(struct declaration *d, declare_field *entry)
                                          NULL};
     struct declare_schema *schema = DECLARE_ADD(&d->arena, d->schemas);
     fields_check(d, entry, DECLARE_WORDS("file", "schema", "type", "compatibility", "references"));
-    fields_check_name(d, entry->place, entry->key);
-    schema->subject = entry->key;
+    schema->subject = fields_key_name(d, entry);
     schema->place = entry->place;
     schema->text = read_schema_text(d, entry);
     schema->type = read_schema_type(d, entry);
@@ -138,17 +141,40 @@ static void read_password_file(struct declaration *d,
     user->password = declare_copy(&d->arena, text);
 }
 
+/* A template may have put the password in place of the name, so only a usual name is printed. */
+static void read_password_variable(struct declaration *d,
+                                   struct declare_user *user,
+                                   struct view name)
+{
+    declare_password_from_variable(d, user, name);
+    if (strspn(sasl_string(name), "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") < name.size ||
+        !sasl_contains(name, "_"))
+        user->no_password = "set the environment variable whose name is in \"password-env\"";
+}
+
+/* In {hunter2} and {password:hunter2}, the password is a key, which fields_check() would print. */
+static bool may_have_password(declare_field *member)
+{
+    struct view key = member->key;
+    if (view_is(key, "password") || sasl_contains(key, "password:") ||
+        sasl_contains(key, "password="))
+        return true;
+    return member->value->type == DECLARE_NULL && !sasl_skip(&key, "x-") &&
+           !view_is(key, "mechanism") && !view_is(key, "password-file") &&
+           !view_is(key, "password-env");
+}
+
 static void read_user(struct declaration *d, declare_field *entry)
 {
-    /* Without ": ", the password is a part of the key, which fields_check() would print. */
     declare_foreach (member, entry->value->members)
-        if (view_is(member->key, "password") || sasl_contains(member->key, "password:") ||
-            sasl_contains(member->key, "password="))
-            declare_fail(
-                d, member->place,
-                "a password does not belong in this file; use \"password-file\" or \"password-env\"");
+        if (may_have_password(member)) declare_fail(d, member->place, NO_PASSWORD_HERE);
     fields_check(d, entry, DECLARE_WORDS("password-file", "password-env", "mechanism"));
-    struct declare_user *user = declare_add_user(d, entry->key, entry->place);
+    struct declare_user *user = declare_add_user(d, fields_key_name(d, entry), entry->place);
+    (void)declare_add_principal(d, user->name);
+    if (entry->value->type == DECLARE_NULL && user->password.null &&
+        strpbrk(sasl_string(user->name), ":=") != NULL)
+        declare_fail(d, entry->place,
+                     NO_PASSWORD_HERE ", or give the value {} to a name with : or =");
     declare_field *file = fields_get(entry, "password-file");
     struct view variable = fields_name(d, fields_get(entry, "password-env"));
     int only = fields_choice(d, fields_get(entry, "mechanism"),
@@ -158,7 +184,7 @@ static void read_user(struct declaration *d, declare_field *entry)
     if (file != NULL && !variable.null)
         declare_fail(d, entry->place, "give only one of \"password-file\" and \"password-env\"");
     if (file != NULL) read_password_file(d, user, file);
-    if (!variable.null) declare_password_from_variable(d, user, variable);
+    if (!variable.null) read_password_variable(d, user, variable);
 }
 
 static void read_acl_resource(struct declaration *d,
@@ -184,9 +210,20 @@ static void read_acl(struct declaration *d, declare_field *entry)
     uint32_t before = d->acls.count;
     fields_check(d, entry,
                  DECLARE_WORDS("principal", "allow", "deny", RESOURCE_KEYS, "prefixed", "host"));
-    acl.principal = fields_name(d, fields_require(d, entry, "principal"));
+    declare_field *principal = fields_require(d, entry, "principal");
+    bool denies = fields_get(entry, "deny") != NULL;
+    fields_refuse_empty(d, entry, "host");
+    fields_refuse_empty(d, entry, "deny");
+    if (denies) fields_refuse_empty(d, entry, "prefixed");
+    fields_note_gap(d, entry, "allow", DECLARE_GAP_ACLS);
+    fields_note_gap(d, entry, "prefixed", DECLARE_GAP_ACLS);
+    acl.principal = fields_name(d, principal);
     acl.host = fields_name(d, fields_get(entry, "host"));
     if (acl.principal.null) return;
+    if (declare_lacks_name(acl.principal) && !principal->value->is_literal)
+        declare_fail(
+            d, principal->place,
+            "the principal has no name, as after a variable that is not set; for everyone, write User:*");
     if (!sasl_contains(acl.principal, ":"))
         declare_fail(d, entry->place, "a principal has a type; did you mean \"User:%.300s\"?",
                      sasl_string(acl.principal));
@@ -194,6 +231,8 @@ static void read_acl(struct declaration *d, declare_field *entry)
         acl.pattern_type = ACL_PREFIXED;
     for (size_t i = 0; i < ARRAY_SIZE(resources); i++) {
         declare_field *resource = fields_get(entry, resources[i]);
+        if (denies) fields_refuse_empty(d, entry, resources[i]);
+        fields_note_gap(d, entry, resources[i], DECLARE_GAP_ACLS);
         acl.resource_type = (int8_t)(ACL_TOPIC + i);
         if (resource != NULL) read_acl_resource(d, acl, entry, resource);
     }
@@ -211,7 +250,10 @@ static void read_quota(struct declaration *d, declare_field *entry)
     bool has_entity = false;
     fields_check(d, entry, DECLARE_WORDS("user", "client-id", "ip", QUOTA_KEYS));
     for (int i = 0; i < DECLARE_ENTITY_TYPES; i++) {
-        quota.entity[i] = fields_text(d, fields_get(entry, declare_entity_types[i]));
+        declare_field *part = fields_get(entry, declare_entity_types[i]);
+        fields_refuse_empty(d, entry, declare_entity_types[i]);
+        fields_refuse_placeholder(d, part);
+        quota.entity[i] = fields_text(d, part);
         if (quota.entity[i].size > 0) fields_check_name(d, entry->place, quota.entity[i]);
         has_entity |= !quota.entity[i].null;
         if (view_is(quota.entity[i], "*"))
@@ -239,7 +281,25 @@ static void read_prefix(struct declaration *d, declare_field *item)
     if (declare_has_suffix(prefix, "*")) declare_fail(d, item->place, "write the prefix without *");
     if (sasl_contains(prefix, ","))
         declare_fail(d, item->place, "write several prefixes as a list, such as [shop., billing.]");
-    *DECLARE_ADD(&d->arena, d->prefixes) = prefix;
+    *DECLARE_ADD(&d->arena, d->prefixes) =
+        (struct declare_prefix){prefix, .gap.place = item->place};
+}
+
+/* A pattern that matches less than its author thinks would let a deletion through. */
+static void read_exclusion(struct declaration *d, declare_field *item)
+{
+    struct view pattern = fields_name(d, item);
+    if (!declare_is_valid(d)) return;
+    if (strpbrk(sasl_string(pattern), "\\^$|()[]{}+?, ") != NULL ||
+        declare_has_prefix(pattern, VIEW(".*")))
+        declare_fail(
+            d, item->place,
+            "\"exclude\" takes a list of names, in which only * is special, such as [hr.eu.*, \"*-dlq\"]");
+    if (strchr("._-", pattern.data[pattern.size - 1]) != NULL)
+        declare_fail(d, item->place,
+                     "\"exclude\" takes whole names; for a prefix, write \"%.300s*\"",
+                     sasl_string(pattern));
+    *DECLARE_ADD(&d->arena, d->exclusions) = pattern;
 }
 
 static void read_each(struct declaration *d,
@@ -252,7 +312,16 @@ static void read_each(struct declaration *d,
 
 void declare_read_native(struct declaration *d, declare_field *document)
 {
+    const declare_members *exclusions = fields_items(d, fields_get(document, "exclude"));
+    d->has_own_document = true;
     fields_check(d, document, DECLARE_SECTIONS);
+    fields_refuse_empty(d, document, "exclude");
+    if (exclusions->count == 0 && fields_get(document, "exclude") != NULL)
+        declare_fail(d, fields_get(document, "exclude")->place,
+                     "\"exclude\" is an empty list; give it a name, or remove the key");
+    fields_note_gap(d, document, "topics", DECLARE_GAP_TOPICS);
+    fields_note_gap(d, document, "acls", DECLARE_GAP_ACLS);
+    read_each(d, exclusions, read_exclusion);
     read_each(d, fields_items(d, fields_get(document, "prefix")), read_prefix);
     read_each(d, fields_members(d, fields_get(document, "topics")), read_topic);
     read_each(d, fields_members(d, fields_get(document, "schemas")), read_schema);

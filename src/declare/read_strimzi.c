@@ -18,6 +18,7 @@ static void read_topic(struct declaration *d, declare_field *object, declare_fie
 {
     fields_check_leniently(d, spec, DECLARE_WORDS("topicName", "partitions", "replicas", "config"));
     declare_field *name = fields_get(spec, "topicName");
+    fields_note_gap(d, spec, "topicName", DECLARE_GAP_TOPICS);
     if (name == NULL) name = name_of(d, object);
     if (name != NULL) (void)declare_read_topic(d, fields_name(d, name), name->place, spec);
 }
@@ -42,6 +43,10 @@ static void read_acl(struct declaration *d, struct view principal, declare_field
     }
     if (fields_choice(d, fields_get(rule, "type"), DECLARE_WORDS("allow", "deny")) == 1)
         acl.permission = ACL_DENY;
+    fields_refuse_empty(d, rule, "type");
+    fields_refuse_empty(d, rule, "host");
+    if (acl.permission == ACL_DENY) fields_refuse_empty(d, resource, "patternType");
+    fields_note_gap(d, resource, "patternType", DECLARE_GAP_ACLS);
     acl.host = fields_name(d, fields_get(rule, "host"));
     if (fields_get(rule, "operation") == NULL) (void)fields_require(d, rule, "operations");
     declare_read_operations(d, acl, fields_get(rule, "operation"));
@@ -78,8 +83,11 @@ static void read_credential(struct declaration *d, struct view name, declare_fie
         d, fields_require(d, fields_get(authentication, "password"), "valueFrom"), "secretKeyRef");
     struct view key = VIEW("password");
     if (reference != NULL) {
-        name = fields_name(d, fields_require(d, reference, "name"));
-        key = fields_name(d, fields_require(d, reference, "key"));
+        /* Placeholders do no harm here: the password may come from a variable. */
+        name = fields_text(d, fields_require(d, reference, "name"));
+        key = fields_text(d, fields_require(d, reference, "key"));
+        fields_check_name(d, reference->place, name);
+        fields_check_name(d, reference->place, key);
     }
     user->mechanisms = 1U << SASL_SCRAM_SHA_512;
     user->is_optional = true;
@@ -104,7 +112,10 @@ static void read_user(struct declaration *d, declare_field *object, declare_fiel
     if (!declare_is_valid(d)) return;
     if (type == AUTHENTICATION_SCRAM) read_credential(d, name, authentication);
     if (type >= AUTHENTICATION_TLS) name = declare_format(&d->arena, "CN=%s", sasl_string(name));
-    struct view principal = declare_format(&d->arena, "User:%s", sasl_string(name));
+    struct view principal = declare_add_principal(d, name);
+    fields_note_gap(d, object, "spec", DECLARE_GAP_ACLS);
+    fields_note_gap(d, spec, "authorization", DECLARE_GAP_ACLS);
+    fields_note_gap(d, authorization, "acls", DECLARE_GAP_ACLS);
     fields_check_name(d, object->place, principal);
     const declare_members *rules = fields_items(d, fields_get(authorization, "acls"));
     declare_foreach (rule, *rules)
@@ -120,7 +131,7 @@ static void read_secret(struct declaration *d, declare_field *object, const char
     if (name == NULL || values == NULL) return;
     declare_foreach (member, values->value->members) {
         struct view value = member->value->text;
-        if (strcmp(section, "data") == 0)
+        if (strcmp(section, "data") == 0 && !declare_is_placeholder(value))
             value = declare_copy(&d->arena, sasl_unbase64(&d->arena, value));
         if (member->value->type == DECLARE_NULL || member->value->type > DECLARE_STRING ||
             fields_get(object, "sops") != NULL)
@@ -134,10 +145,8 @@ static void check_api_version(struct declaration *d, declare_field *object)
 {
     struct view version = fields_text(d, fields_get(object, "apiVersion"));
     if (!version.null && !sasl_skip(&version, "kafka.strimzi.io/"))
-        declare_fail(
-            d, object->place,
-            "\"%.100s\" is another tool's format; only kafka.strimzi.io is read, and `dohle export` writes a file for a running cluster",
-            sasl_string(version));
+        declare_fail(d, object->place, "\"%.100s\" is " DECLARE_FOREIGN_FORMAT,
+                     sasl_string(version));
 }
 
 /* A misspelled kind must not be skipped like the kinds of other tools. */
@@ -150,6 +159,7 @@ static bool is_kind(struct declaration *d,
     if (!view_is(kind, wanted))
         declare_fail(d, fields_get(object, "kind")->place,
                      "unknown kind \"%s\"; did you mean \"%s\"?", sasl_string(kind), wanted);
+    d->has_own_document = true;
     check_api_version(d, object);
     fields_check(d, object, DECLARE_WORDS("apiVersion", "kind", "metadata", "spec", "status"));
     const declare_members *metadata = fields_members(d, fields_get(object, "metadata"));
@@ -173,6 +183,21 @@ static bool declares_nothing(struct view kind)
     return false;
 }
 
+/* Such as Redpanda's Topic and User, or Jikkou's KafkaPrincipalAuthorization. */
+static void note_foreign_kind(struct declaration *d, declare_field *object, struct view kind)
+{
+    static const char *const parts[] = {"Topic",  "User",      "ACL",        "Acl",
+                                        "Schema", "Principal", "Rolebinding"};
+    for (size_t i = 0; i < ARRAY_SIZE(parts); i++) {
+        if (!sasl_contains(kind, parts[i])) continue;
+        declare_warn(d, object->place,
+                     "this %.100s is skipped, because it is " DECLARE_FOREIGN_FORMAT,
+                     sasl_string(kind));
+        if (d->first_foreign.source == NULL) d->first_foreign = object->place;
+        return;
+    }
+}
+
 bool declare_read_kubernetes(struct declaration *d, declare_field *object)
 {
     struct view kind = fields_text(d, fields_require(d, object, "kind"));
@@ -189,6 +214,7 @@ bool declare_read_kubernetes(struct declaration *d, declare_field *object)
         return true;
     }
     if (view_is(kind, "Secret")) {
+        if (d->first_secret.source == NULL) d->first_secret = object->place;
         read_secret(d, object, "stringData");
         read_secret(d, object, "data");
         return true;
@@ -196,6 +222,7 @@ bool declare_read_kubernetes(struct declaration *d, declare_field *object)
     if (view_is(kind, "KafkaTopicList") || view_is(kind, "KafkaUserList")) {
         check_api_version(d, object);
     } else if (!view_is(kind, "List")) {
+        note_foreign_kind(d, object, kind);
         if (!declares_nothing(kind))
             declare_note_skipped(d, object->place,
                                  "this document is skipped because of its \"kind\"");
@@ -204,6 +231,9 @@ bool declare_read_kubernetes(struct declaration *d, declare_field *object)
     if (fields_get(object, "items") == NULL)
         declare_note_skipped(d, object->place, "this list has no \"items\"");
     const declare_members *items = fields_items(d, fields_get(object, "items"));
+    if (items->count == 0)
+        declare_note_gap(d, (struct declare_gap){object->place, "this list is empty",
+                                                 DECLARE_GAP_TOPICS | DECLARE_GAP_ACLS});
     declare_foreach (item, *items)
         found |= declare_read_kubernetes(d, item);
     return found;

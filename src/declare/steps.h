@@ -81,6 +81,10 @@ bool declare_check(struct declare_plan *plan,
                    int16_t error,
                    struct view message);
 
+/* Call it for a deletion that may only be due to this empty input. It fails the plan, unless the
+ * options allow that. */
+void declare_refuse_empty(struct declare_plan *plan, const struct declare_gap *gap);
+
 /* Pauses before the cluster is read again; `*retries` begins as 0. False: timed out. */
 MUST_USE bool declare_pause(struct declare_plan *plan, uint32_t *retries, struct view awaited);
 
@@ -99,15 +103,31 @@ bool declare_check_topic(struct declare_plan *plan, const struct topics_result *
 declare_topic_results declare_fetch_configs(struct declare_plan *plan, const declare_names *names);
 const configs_entry *declare_find_config(const struct configs *configs, struct view name);
 bool declare_is_override(const configs_entry *entry);
-bool declare_is_mirrored(const struct configs *configs); /* Or is being restored. */
+bool declare_has_value(const configs_entry *entry, struct view wanted); /* In plan_topics.c. */
+bool declare_is_mirrored(const struct configs *configs);                /* Or is being restored. */
 
-/* The lowest, because a partition has more replicas while it is reassigned. */
-int32_t declare_replication_factor(const topic_metadata *topic);
+/* Also reads the reassignments, if there may be any and the login may list them. */
+MUST_USE bool declare_fetch_replicas(struct declare_plan *plan);
+
+/* After declare_fetch_replicas(). A partition counts as it will be after its reassignment. */
+struct declare_replicas {
+    int32_t lowest, highest;
+    bool has_extra;    /* A reassignment has yet to remove a replica. */
+    bool is_uncertain; /* Each partition may be in a reassignment that could not be listed. */
+};
+struct declare_replicas declare_count_replicas(const struct declare_plan *plan,
+                                               const topic_metadata *topic);
+
+/* Whether the plan fails without the permission to read, or only shows less. */
+enum declare_need { DECLARE_REQUIRED, DECLARE_IF_ALLOWED };
 
 /* Sorted. declare_fetch_acls() returns false if there is no authorizer, which is no failure. */
 declare_users declare_fetch_users(struct declare_plan *plan);
-declare_quotas declare_fetch_quotas(struct declare_plan *plan);
-bool declare_fetch_acls(struct declare_plan *plan, declare_acls *out);
+declare_quotas declare_fetch_quotas(struct declare_plan *plan, enum declare_need need);
+bool declare_fetch_acls(struct declare_plan *plan, enum declare_need need, declare_acls *out);
+
+/* Sets the entity. False: a file cannot express it. A null name is the default. */
+bool declare_take_entity_part(struct declare_quota *quota, struct view type, struct view name);
 
 /* A request to the registry. Fails, with `subject` in the message, unless the status is 2xx or 404.
  */

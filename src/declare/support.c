@@ -2,6 +2,7 @@
 #include "declare/support.h"
 
 #include <ctype.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -133,12 +134,80 @@ bool declare_has_suffix(struct view text, const char *suffix)
            sasl_is_ignoring_case(view_of(text.data + text.size - size, size), suffix);
 }
 
+bool declare_has_prefix(struct view text, struct view prefix)
+{
+    return text.size >= prefix.size && view_equal(view_of(text.data, prefix.size), prefix);
+}
+
 bool declare_is_in_prefix(const struct declaration *d, struct view name)
 {
     declare_foreach (prefix, d->prefixes)
-        if (name.size >= prefix->size && view_equal(view_of(name.data, prefix->size), *prefix))
-            return true;
+        if (declare_has_prefix(name, prefix->name)) return true;
     return false;
+}
+
+bool declare_is_excluded(const struct declaration *d, struct view name)
+{
+    char text[INT16_MAX + 1];
+    if (d->exclusions.count == 0) return false;
+    (void)snprintf(text, sizeof(text), "%.*s", SASL_ARG(name));
+    declare_foreach (pattern, d->exclusions)
+        if (fnmatch(sasl_string(*pattern), text, 0) == 0) return true;
+    return false;
+}
+
+/* Of envsubst, Kubernetes, Go's templates, Jinja, ERB, Azure Pipelines and Argo CD's secrets. */
+static const char *const placeholders[][2] = {
+    {"${",        "}" },
+    {"$(",        ")" },
+    {"{{",        "}}"},
+    {"{%",        "%}"},
+    {"<%",        "%>"},
+    {"#{",        "}#"},
+    {"<no value", ">" },
+    {"<path:",    ">" },
+};
+
+/* The size of $NAME at the start of the text, or 0. A group such as $Default is no variable. */
+static uint32_t variable_size(struct view text)
+{
+    uint32_t size = 1;
+    if (text.size < 3 || text.data[0] != '$' || !isupper(text.data[1])) return 0;
+    while (size < text.size &&
+           (isupper(text.data[size]) || isdigit(text.data[size]) || text.data[size] == '_'))
+        size++;
+    return size > 2 && (size == text.size || !islower(text.data[size])) ? size : 0;
+}
+
+bool declare_has_placeholder(struct view name)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(placeholders); i++)
+        if (sasl_contains(name, placeholders[i][0])) return true;
+    for (uint32_t at = 0; at < name.size; at++)
+        if (variable_size(view_of(name.data + at, name.size - at)) > 0) return true;
+    return false;
+}
+
+bool declare_is_placeholder(struct view password)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(placeholders); i++)
+        if (declare_has_prefix(password, view_of_string(placeholders[i][0])) &&
+            declare_has_suffix(password, placeholders[i][1]))
+            return true;
+    return variable_size(password) == password.size &&
+           (sasl_contains(password, "_") || sasl_contains(password, "PASSWORD"));
+}
+
+bool declare_lacks_name(struct view principal)
+{
+    return view_is(principal, "User:") || view_is(principal, "User:CN=") ||
+           view_is(principal, "Group:");
+}
+
+bool declare_begins_with_old_break(struct view text)
+{
+    return sasl_skip(&text, "\xc2\x85") || sasl_skip(&text, "\xe2\x80\xa8") ||
+           sasl_skip(&text, "\xe2\x80\xa9");
 }
 
 int declare_compare_names(const void *a, const void *b)
@@ -191,6 +260,11 @@ bool declare_owns_acl(const struct declaration *d, const struct declare_acl *acl
            declare_is_in_prefix(d, acl->resource);
 }
 
+bool declare_owns_principal(const struct declaration *d, struct view principal)
+{
+    return DECLARE_FIND(d->principals, &principal, declare_compare_names) != NULL;
+}
+
 struct view declare_acl_word(struct arena *arena, int element, int8_t code)
 {
     struct view name = view_of_string(acl_name((enum acl_element)element, code));
@@ -198,6 +272,21 @@ struct view declare_acl_word(struct arena *arena, int element, int8_t code)
     for (uint32_t i = 0; i < name.size; i++)
         word[i] = (char)(name.data[i] == '_' ? '-' : tolower(name.data[i]));
     return view_of(word, name.size);
+}
+
+const char *declare_acl_removal(struct arena *arena, const struct declare_acl *acl)
+{
+    struct view resource = declare_acl_word(arena, ACL_TYPES, acl->resource_type);
+    struct view host = VIEW("");
+    if (acl->resource_type != ACL_CLUSTER)
+        resource =
+            declare_format(arena, "'%s:%.*s'", sasl_string(resource), SASL_ARG(acl->resource));
+    if (!view_is(acl->host, "*")) host = declare_format(arena, " --host %.*s", SASL_ARG(acl->host));
+    return sasl_string(declare_format(
+        arena, "dohle acl remove '%.*s' %s %s%s%s%s", SASL_ARG(acl->principal),
+        sasl_string(declare_acl_word(arena, ACL_OPERATIONS, acl->operation)), sasl_string(resource),
+        acl->pattern_type == ACL_PREFIXED ? " --prefixed" : "",
+        acl->permission == ACL_DENY ? " --deny" : "", sasl_string(host)));
 }
 
 void declare_describe_resource(struct arena *arena,

@@ -68,6 +68,12 @@ static inline void declare_note_skipped(struct declaration *d,
     *DECLARE_ADD(&d->arena, d->skipped) = (struct declare_skipped){place, reason};
 }
 
+/* For declare_find_gap(). */
+static inline void declare_note_gap(struct declaration *d, struct declare_gap gap)
+{
+    *DECLARE_ADD(&d->arena, d->gaps) = gap;
+}
+
 static inline bool declare_is_valid(const struct declaration *d)
 {
     return d->error[0] == '\0';
@@ -83,7 +89,20 @@ static inline bool declare_is_whole(double number)
 }
 
 bool declare_has_suffix(struct view text, const char *suffix);
+bool declare_has_prefix(struct view text, struct view prefix);
 bool declare_is_in_prefix(const struct declaration *d, struct view name);
+bool declare_is_excluded(const struct declaration *d, struct view name);
+
+/* Whether a name has a variable or an expression that a template should have replaced. */
+bool declare_has_placeholder(struct view name);
+/* The same for a password, which may have any characters: whether that is all of it. */
+bool declare_is_placeholder(struct view password);
+/* Whether it is what a template makes of "User:${NAME}" if the variable is empty. */
+bool declare_lacks_name(struct view principal);
+
+/* Whether the text begins with a character that is a line break only in YAML 1.1, which libyaml
+ * reads. */
+bool declare_begins_with_old_break(struct view text);
 
 /* For items that begin with a view, and the orders of a complete declaration's ACLs and quotas. */
 int declare_compare_names(const void *a, const void *b);
@@ -100,11 +119,17 @@ bool declare_is_managed_config(struct view name);
 /* Whether the ACL is for topics, groups or transactional ids within a prefix. */
 bool declare_owns_acl(const struct declaration *d, const struct declare_acl *acl);
 
+/* Whether the principal is a declared user's. */
+bool declare_owns_principal(const struct declaration *d, struct view principal);
+
 /* The result borrows the names. */
 struct access_control_entry_record declare_acl_record(const struct declare_acl *acl);
 
 /* A code as a file spells it, such as "describe-configs". `element` is an enum acl_element. */
 struct view declare_acl_word(struct arena *arena, int element, int8_t code);
+
+/* The command that removes the ACL. */
+const char *declare_acl_removal(struct arena *arena, const struct declare_acl *acl);
 
 /* Appends the file's entries for the ACL's resource, pattern type and host. */
 void declare_describe_resource(struct arena *arena,

@@ -71,23 +71,6 @@ bool quotas_describe(struct talk *talk,
     return true;
 }
 
-bool quotas_request(struct talk *talk,
-                    const struct alter_client_quotas_request *request,
-                    int16_t *error,
-                    struct view *message)
-{
-    const struct alter_client_quotas_response *response =
-        talk_ask(talk, TALK_ANY,
-                 &(struct talk_question){&wire_alter_client_quotas_request, request, 1, NULL});
-    *error = KAFKA_UNKNOWN_SERVER_ERROR;
-    *message = VIEW_NULL;
-    if (response != NULL && response->entries.count == 1) {
-        *error = response->entries.items->error_code;
-        *message = response->entries.items->error_message;
-    }
-    return response != NULL;
-}
-
 bool quotas_alter(struct talk *talk,
                   struct quotas_entity entity,
                   quotas_change *changes,
@@ -98,9 +81,16 @@ bool quotas_alter(struct talk *talk,
                                                            .ops.items = changes,
                                                            .ops.count = count};
     struct alter_client_quotas_request request = {.entries.items = &entry, .entries.count = 1};
-    int16_t error;
-    struct view message;
-    if (!quotas_request(talk, &request, &error, &message)) return false;
+    const struct alter_client_quotas_response *response =
+        talk_ask(talk, TALK_ANY,
+                 &(struct talk_question){&wire_alter_client_quotas_request, &request, 1, NULL});
+    int16_t error = KAFKA_UNKNOWN_SERVER_ERROR;
+    struct view message = VIEW_NULL;
+    if (response == NULL) return false;
+    if (response->entries.count == 1) {
+        error = response->entries.items->error_code;
+        message = response->entries.items->error_message;
+    }
     if (error != KAFKA_NONE)
         (void)talk_fail_with(talk, "could not change the quotas", error, message);
     return error == KAFKA_NONE;

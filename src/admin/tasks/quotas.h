@@ -31,9 +31,3 @@ MUST_USE bool quotas_alter(struct talk *talk,
                            struct quotas_entity entity,
                            quotas_change *changes,
                            int32_t count);
-
-/* Sends a request for one entity, and leaves the broker's error and message to the caller. */
-MUST_USE bool quotas_request(struct talk *talk,
-                             const struct alter_client_quotas_request *request,
-                             int16_t *error,
-                             struct view *message);

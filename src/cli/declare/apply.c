@@ -40,6 +40,11 @@ static void print_text(struct out *out, const struct declare_change *change)
     out_char(out, '\n');
 }
 
+static bool executes(const struct cli *cli)
+{
+    return !cli_has(cli, "dry-run") && !cli_has(cli, "check");
+}
+
 static int execute(struct cli *cli, struct declare_plan *plan)
 {
     int code = cli_flush(cli);
@@ -53,20 +58,19 @@ static int execute(struct cli *cli, struct declare_plan *plan)
 static int show_and_execute(struct cli *cli, struct declare_plan *plan)
 {
     bool json = cli_has(cli, "json");
-    bool executes = !cli_has(cli, "dry-run") && !cli_has(cli, "check");
     if (declare_make_plan(plan) != DECLARE_OK)
         return cli_fail(cli, CLI_FAILED, "nothing was changed");
     uint32_t count = declare_change_count(plan);
     for (uint32_t i = 0; i < plan->changes.count; i++)
         (json ? print_json : print_text)(&cli->out, &plan->changes.items[i]);
-    int code = executes ? execute(cli, plan) : CLI_OK;
+    int code = executes(cli) ? execute(cli, plan) : CLI_OK;
     if (code != CLI_OK) return code;
     if (json)
-        JSON_LINE(&cli->out, JSON_INT("changes", count), JSON_BOOL("executed", executes));
+        JSON_LINE(&cli->out, JSON_INT("changes", count), JSON_BOOL("executed", executes(cli)));
     else if (count == 0)
         out_text(&cli->out, "nothing to change\n");
     else
-        out_format(&cli->out, "%s %u change%s\n", executes ? "applied" : "would apply", count,
+        out_format(&cli->out, "%s %u change%s\n", executes(cli) ? "applied" : "would apply", count,
                    count == 1 ? "" : "s");
     return count > 0 && cli_has(cli, "check") ? EXIT_DRIFT : CLI_OK;
 }
@@ -106,14 +110,21 @@ static int apply(struct talk *talk, void *context)
     return code;
 }
 
-static int load(struct cli *cli, struct declaration *declaration)
+static int load(struct cli *cli,
+                const struct declare_options *wanted,
+                struct declaration *declaration)
 {
     bool loaded = true;
     for (int i = 0; loaded && i < cli->word_count; i++)
         loaded = declare_load(declaration, cli->words[i]);
     if (!loaded || !declaration_complete(declaration))
         return cli_fail(cli, CLI_FAILED, "%s", declaration->error);
-    if (cli_has(cli, "delete-extra") && declaration->prefixes.count == 0)
+    if (wanted->delete_user_acls && declaration->principals.count == 0)
+        return cli_fail(
+            cli, CLI_USAGE,
+            "--delete-extra user-acls works only for declared users; add \"users\" or a KafkaUser to a file, or use `dohle acl remove`");
+    if ((wanted->delete_topics || wanted->delete_acls || wanted->unset_configs) &&
+        declaration->prefixes.count == 0)
         return cli_fail(
             cli, CLI_USAGE,
             "--delete-extra works only within a prefix; add a line such as \"prefix: shop.\" to a file");
@@ -138,10 +149,14 @@ static int run(struct cli *cli)
         .delete_topics = declare_option_has(cli, "delete-extra", "topics"),
         .delete_acls = declare_option_has(cli, "delete-extra", "acls"),
         .unset_configs = declare_option_has(cli, "delete-extra", "configs"),
+        .delete_user_acls = declare_option_has(cli, "delete-extra", "user-acls"),
+        .on_empty = cli_has(cli, "allow-empty") ? DECLARE_EMPTY_ALLOW
+                    : executes(cli)             ? DECLARE_EMPTY_REFUSE
+                                                : DECLARE_EMPTY_WARN,
         .set_passwords = cli_has(cli, "set-passwords"),
     };
     declaration_init(&declaration, cli->mem);
-    if (code == CLI_OK) code = load(cli, &declaration);
+    if (code == CLI_OK) code = load(cli, &plan.options, &declaration);
     if (code == CLI_OK) code = talk_run(cli, apply, &plan);
     declaration_free(&declaration);
     return code;
@@ -150,11 +165,13 @@ static int run(struct cli *cli)
 static const struct cli_option options[] = {
     CLI_FLAG("dry-run", 0, "Only show the plan."),
     CLI_FLAG("check", 0, "Only show the plan, and exit with 3 if it has changes."),
-    CLI_CHOICE("delete-extra",
-               0,
-               "KIND",
-               "topics|configs|acls",
-               "Delete what the files lack, within their prefix; may be repeated."),
+    CLI_CHOICE(
+        "delete-extra",
+        0,
+        "KIND",
+        "topics|configs|acls|user-acls",
+        "Delete what the files lack, within their prefix or of their users; may be repeated."),
+    CLI_FLAG("allow-empty", 0, "Delete although a prefix, folder or section declares nothing."),
     CLI_FLAG("yes", 'y', "Do not ask before deleting."),
     CLI_CHOICE("skip",
                0,

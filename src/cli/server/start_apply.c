@@ -92,7 +92,8 @@ static bool topic_differs(const struct start_apply *apply,
     if (topic->partitions != DECLARE_DEFAULT && topic->partitions != found->partition_count)
         return true;
     const struct image_partition *first = image_partition(found, 0);
-    int32_t replicas = first != NULL ? first->counts[IMAGE_REPLICAS] : topic->replicas;
+    int32_t replicas = first != NULL ? first->counts[IMAGE_REPLICAS] - first->counts[IMAGE_REMOVING]
+                                     : topic->replicas;
     if (topic->replicas != DECLARE_DEFAULT &&
         (replicas > topic->replicas ||
          (replicas < topic->replicas && replicas != apply->declare.replicas_max)))
@@ -108,7 +109,7 @@ static bool topic_differs(const struct start_apply *apply,
 }
 
 /* Whether the cluster is in use and has all the declared topics, as after an earlier start.
- * Also notes a topic that differs. */
+ * Also notes a topic that differs, and whether the cluster is older than this start. */
 static void check_topics(struct node *first, void *context)
 {
     struct start_apply *apply = context;
@@ -116,8 +117,12 @@ static void check_topics(struct node *first, void *context)
     for (uint32_t i = 0; i < required->topics.count && apply->difference.source == NULL; i++)
         if (topic_differs(apply, first->image, &required->topics.items[i]))
             apply->difference = required->topics.items[i].place;
-    apply->satisfied =
-        image_next(first->image, IMAGE_TOPIC, NULL) != NULL && !lacks_topic(first->image, required);
+    bool has_topics = image_next(first->image, IMAGE_TOPIC, NULL) != NULL;
+    apply->satisfied = has_topics && !lacks_topic(first->image, required);
+    /* A new broker can also join an old cluster. Users are no sign of one, because a format can
+     * add them. */
+    apply->declare.warns_of_new_access = first->process->disk_metadata_end > 0 || has_topics ||
+                                         image_next(first->image, IMAGE_ACL, NULL) != NULL;
 }
 
 static void check_image(struct node *node, void *context)

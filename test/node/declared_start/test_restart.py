@@ -1,6 +1,9 @@
 """A broker restarts with its file, although the cluster has changed since its first start."""
 import json
+import re
+import shlex
 import subprocess
+from pathlib import Path
 
 import pytest
 from dohle import Node, check_dohle
@@ -90,3 +93,21 @@ def test_the_topic_of_the_registry_is_offline(tmp_path):
         restart(node)
         assert INCOMPLETE in node.output() and values(node.port) == PRICES
         assert "1048576" in dohle(node, "quota list --json")
+
+
+def test_a_start_that_brings_back_a_user_or_an_acl_warns_and_audits(tmp_path, monkeypatch):
+    monkeypatch.setenv("ALICE_PASSWORD", "secret")
+    file = write(tmp_path, USER + "acls: {principal: 'User:alice', allow: read, topic: shop., prefixed: true, host: 192.0.2.1}")
+    settings = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS"}
+    with Node(settings, options=("--declare", file)) as node:
+        restart(node)
+        assert "existing cluster" not in Path(node.log.name).read_text()
+        dohle(node, "user delete alice")
+        dohle(node, "acl remove User:alice read topic:shop. --prefixed --host 192.0.2.1")
+        restart(node)
+        log = Path(node.log.name).read_text().rpartition("starting dohle")[2]
+        assert re.findall(r"audit: principal=Node:1 .*request=(\w+) outcome=OK.*alice", log) == ["AlterUserScramCredentials"] * 2 + ["CreateAcls"]
+        user, acl = re.findall(r" warn .*kafka.yaml:\d: .*existing cluster.*`dohle (.*)`", log)
+        for command in user, acl:
+            check_dohle(*shlex.split(command), "-b", node.address, "--timeout", 60)
+        assert "alice" not in dohle(node, "export")
