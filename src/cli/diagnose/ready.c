@@ -21,8 +21,11 @@ static bool try_once(struct cli *cli, const struct ask_target *target)
             "not ready: %s closed the connection without an answer; the node may be stopping, or have too many HTTP connections\n",
             target->text);
     else if (status < 0)
-        out_format(&cli->out, "not ready: could not connect to %s: %s\n", target->text,
-                   strerror(-status));
+        out_format(&cli->out, "not ready: could not connect to %s: %s%s\n", target->text,
+                   strerror(-status),
+                   cli_has(cli, "data") || cli_has(cli, "http")
+                       ? ""
+                       : "; if the node has another data directory, add --data DIR");
     return status == 200;
 }
 

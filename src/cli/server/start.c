@@ -642,8 +642,10 @@ static enum cli_exit read_mode(struct start *start)
 static enum cli_exit run_server(struct start *start)
 {
     struct cli *cli = start->cli;
-    start_declarations_check_settings_file(&start->say, settings_file(cli));
-    enum cli_exit code = read_mode(start);
+    enum cli_exit code =
+        start_declarations_check_settings_file(cli, &start->say, settings_file(cli));
+    if (code != CLI_OK) return code;
+    code = read_mode(start);
     if (code == CLI_OK) code = collect_set(start);
     if (code == CLI_OK && start->test.on && cli_has(cli, "data"))
         say(&start->say, SAY_WARN, SAY_IN_START,

@@ -5,6 +5,8 @@
 #include <sys/stat.h>
 
 #include "core/config.h"
+#include "security/sasl/text.h"
+#include "sys/file.h"
 
 #define BLANKS " \t\r\n"
 
@@ -126,15 +128,48 @@ bool start_declarations_have_topic(const struct start_declarations *declarations
     return declaration_find_topic(&declarations->required, name) != NULL;
 }
 
-void start_declarations_check_settings_file(const struct say *log, const char *path)
+/* No setting has such a name. The file need not be valid, so this does not parse it. */
+static bool has_section(struct cli *cli, const char *path)
+{
+    static const char *const keys[] = {"topics", "schemas",    "users", "acls",
+                                       "quotas", "apiVersion", "kind"};
+    struct arena arena;
+    struct view rest = VIEW_NULL;
+    bool found = false;
+    arena_init(&arena, cli->mem, 0);
+    if (file_read_all(path, DECLARE_TEXT_MAX_BYTES, &arena, &rest) != 0) rest = VIEW_NULL;
+    while (!rest.null && !found) {
+        struct view line = sasl_until(&rest, '\n');
+        while (line.size > 0 &&
+               (line.data[0] >= 0x80 || strchr(BLANKS "{\"", line.data[0]) != NULL))
+            line = view_of(line.data + 1, line.size - 1);
+        for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+            struct view after = line;
+            found |=
+                sasl_skip(&after, keys[i]) && (sasl_skip(&after, ":") || sasl_skip(&after, "\""));
+        }
+    }
+    arena_free(&arena);
+    return found;
+}
+
+enum cli_exit start_declarations_check_settings_file(struct cli *cli,
+                                                     const struct say *log,
+                                                     const char *path)
 {
     struct stat status;
-    if (path == NULL) return;
+    if (path == NULL) return CLI_OK;
     const char *dot = strrchr(path, '.');
-    if ((dot != NULL && (strcasecmp(dot, ".yaml") == 0 || strcasecmp(dot, ".yml") == 0 ||
-                         strcasecmp(dot, ".json") == 0)) ||
-        (stat(path, &status) == 0 && S_ISDIR(status.st_mode)))
+    bool is_yaml = dot != NULL && (strcasecmp(dot, ".yaml") == 0 || strcasecmp(dot, ".yml") == 0 ||
+                                   strcasecmp(dot, ".json") == 0);
+    if (is_yaml && has_section(cli, path))
+        return (enum cli_exit)cli_fail(
+            cli, CLI_FAILED,
+            "%s declares resources, and is no server.properties file; use `dohle start --declare %s`",
+            path, path);
+    if (is_yaml || (stat(path, &status) == 0 && S_ISDIR(status.st_mode)))
         say(log, SAY_WARN, SAY_IN_START,
             "%s is read as a server.properties file; to create topics from it, use --declare %s",
             path, path);
+    return CLI_OK;
 }

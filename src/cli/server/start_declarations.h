@@ -21,5 +21,8 @@ void start_declarations_free(struct start_declarations *declarations);
 bool start_declarations_are_empty(const struct start_declarations *declarations);
 bool start_declarations_have_topic(const struct start_declarations *declarations, struct view name);
 
-/* Warns if the settings file, which may be NULL, was probably meant for --declare. */
-void start_declarations_check_settings_file(const struct say *log, const char *path);
+/* Fails if the settings file, which may be NULL, was meant for --declare. Warns if only its name
+ * suggests that. */
+MUST_USE enum cli_exit start_declarations_check_settings_file(struct cli *cli,
+                                                              const struct say *log,
+                                                              const char *path);

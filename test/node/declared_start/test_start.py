@@ -232,3 +232,23 @@ def test_errors_name_the_missing_option(tmp_path):
     file = write(tmp_path, "schemas: {s: {type: avro, schema: {type: long}}}")
     assert f"--declare {file}" in check_dohle("start", "--test", "--strict", file, status=1).stderr
     assert "`registry`" in check_dohle("start", "--test", "--declare", file, status=2).stderr
+
+
+@pytest.mark.parametrize("text", [FILE, json.dumps({"topics": {"orders": {}}}), "kind: KafkaTopic\nmetadata: {name: orders}"], ids=["yaml", "json", "strimzi"])
+def test_a_declared_file_is_refused_as_the_settings_file(tmp_path, text):
+    errors = check_dohle("start", write(tmp_path, text), "--port", "0", "--data", tmp_path / "data", status=1).stderr
+    assert not (tmp_path / "data").exists()
+    with Node(options=errors.split("`")[1].split()[2:]) as node:
+        assert "orders" in shapes(node.port)
+
+
+def test_settings_in_a_yaml_file_still_work(tmp_path):
+    with Node(options=(write(tmp_path, "num.partitions: 2\n"), )) as node:
+        check_dohle("topic", "create", "t", "-b", node.address, "--timeout", 60)
+        assert shapes(node.port) == {"t": (2, 1)}
+
+
+def test_ready_names_the_option_for_another_directory(tmp_path):
+    with Node() as node:
+        assert "--data DIR" in check_dohle("ready", cwd=tmp_path, status=1).stdout
+        check_dohle("ready", "--data", node.directory)
