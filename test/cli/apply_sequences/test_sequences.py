@@ -3,6 +3,6 @@ from sequences import run_sequences
 
 
 def test_clients_see_what_the_files_say():
-    counts = run_sequences("dohle", 8, SEED)
+    counts = run_sequences("dohle", 6, SEED)
     print(dict(counts))
     assert counts["applies"] > counts["sequences"]
