@@ -339,7 +339,8 @@ static struct view adapt_json(struct arena *arena, struct view text)
     struct json_tree_error error;
     struct out out;
     (void)sasl_skip(&text, "\xef\xbb\xbf");
-    if (json_tree_parse(text, JSON_TREE_STRICT, DECLARE_DEPTH_MAX, arena, &error) == NULL)
+    if (!out_is_utf8(text) ||
+        json_tree_parse(text, JSON_TREE_STRICT, DECLARE_DEPTH_MAX, arena, &error) == NULL)
         return text;
     out_init(&out, arena->mem);
     for (uint32_t at = 0; at < text.size;) {

@@ -30,6 +30,7 @@ ERRORS = {
     "comment": ("// all topics\ntopics:\n", "2: .*begins with #"),
     "wide-letters": (TOPIC.replace("K", "\uff2b"), "1: .*ASCII"),
     "not-utf-8": ("topics:\n  a: # caf\udce9\n  b:\n", "2: .*UTF-8"),
+    "json-not-utf-8": ('{"topics": {"a": {"records": {"value": "\udcc2b"}}}}', "1: .*UTF-8"),
     "misspelled-key": ("topics:\n  a:\n    partitons: 3\n", '3: .*did you mean "partitions"'),
     "other-spelling": ("topics:\n  a:\n    replicationFactor: 3\n", '3: .*did you mean "replicas"'),
     "indentation": ("topics:\n  a:\n  partitions: 3\n", "3: .*indentation"),
