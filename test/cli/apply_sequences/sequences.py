@@ -8,6 +8,7 @@ import itertools
 import os
 import re
 import shlex
+import signal
 
 import config_client
 import hypothesis
@@ -143,7 +144,7 @@ class Administrator(Editor):
 
 class Team(RuleBasedStateMachine):
     view = counts = None  # Shared by all sequences.
-    restarts_left = 0
+    restarts_left = 0  # Each sequence counts down its own copy.
 
     def __init__(self):
         super().__init__()
@@ -291,12 +292,12 @@ class Team(RuleBasedStateMachine):
     def restart(self):
         """Dohle's broker starts with the files."""
         node, before = self.view.cluster[2], Contents(passwords=dict(self.model.passwords), acls=set(self.model.acls))
-        if Team.restarts_left == 0:
+        if self.restarts_left == 0:
             return
-        Team.restarts_left -= 1
+        self.restarts_left -= 1
         self.files.write(self.folder)
         node.start_options, node.environment = ["--declare", self.folder], self.files.variables()
-        assert node.stop() == 0
+        assert node.stop() == (0 if node.kind == "dohle" else 128 + signal.SIGTERM)
         node.start()
         self.view.cluster.settle()
         until(lambda: all(set(partition["ReplicaNodes"]) - {outside.DOWN} <= set(partition["IsrNodes"]) for partition in self.view.cluster.partitions()),
@@ -322,12 +323,11 @@ class Team(RuleBasedStateMachine):
         self.counts["steps"] += 1
 
 
-def run_sequences(kind, count, seed, shrinks=False):
-    """Returns how often each kind of step was taken."""
+def run_sequences(kind, count, seed, shrinks=False, restarts=20):
+    """Returns how often each kind of step was taken. `restarts` limits those in a sequence, because Kafka's are slow."""
     settings = hypothesis.settings(max_examples=count, stateful_step_count=20, deadline=None, database=None, report_multiple_bugs=False,
                                    phases=[hypothesis.Phase.generate, *[hypothesis.Phase.shrink] * shrinks], suppress_health_check=list(hypothesis.HealthCheck))
     with outside.started(kind) as Team.view:
-        Team.counts = collections.Counter()
-        Team.restarts_left = 20 * count if kind == "dohle" else count // 10  # Kafka's takes as long as several sequences.
+        Team.counts, Team.restarts_left = collections.Counter(), restarts
         run_state_machine_as_test(hypothesis.seed(seed)(Team), settings=settings)
     return Team.counts

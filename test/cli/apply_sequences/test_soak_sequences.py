@@ -33,4 +33,4 @@ def test_clients_see_what_the_files_say():
 def test_clients_of_kafka_see_what_the_files_say():
     if reason := kafka.available():
         pytest.skip(reason)
-    print(dict(sorted(run_sequences("kafka", SEQUENCES // 10, SEED, SHRINKS).items())))
+    print(dict(sorted(run_sequences("kafka", SEQUENCES // 10, SEED, SHRINKS, restarts=1).items())))
