@@ -55,6 +55,9 @@
     X(poll_set_consumer)                                                                           \
     X(consumer_poll)                                                                               \
     X(consumer_close)                                                                              \
+    X(position)                                                                                    \
+    X(committed)                                                                                   \
+    X(offset_store)                                                                                \
     X(commit_queue)                                                                                \
     X(message_destroy)                                                                             \
     X(message_timestamp)                                                                           \

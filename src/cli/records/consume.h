@@ -112,12 +112,15 @@ struct consume {
     int64_t idle_limit_ms;  /* --follow ends when nothing has arrived for so long. 0: never. */
     bool idled_out;
     bool never_commits;
+    /* A group also commits its position in the partitions from which nothing was printed. */
+    bool commits_positions;
+    struct offset_rows starts; /* Of such partitions, in `target`. -1: unknown, or not needed. */
 };
 
 extern const struct cli_command command_consume;
 
 /* Runs the command. `consume` is zero but for the printer's `print` and `context`, `idle_limit_ms`,
- * `never_commits` and `client.default_id`. */
+ * `never_commits`, `commits_positions` and `client.default_id`. */
 int consume_run(struct cli *cli, struct consume *consume);
 
 /* The message's partition; NULL if it is not in `rows`. */
@@ -153,6 +156,13 @@ MUST_USE enum cli_exit consume_partitions(struct consume *consume,
                                           const struct consume_from *from,
                                           const struct consume_from *until);
 MUST_USE enum cli_exit consume_grouped(struct consume *consume);
+
+/* For `commits_positions` (consume_positions.c). The first call precedes the subscription. The
+ * others store offsets for the next commit: that of an end-of-partition event, and those of all
+ * assigned partitions that have had neither a record nor such an event. */
+void consume_positions_begin(struct consume *consume);
+void consume_positions_take_end(struct consume *consume, const rd_kafka_message_t *end);
+MUST_USE rd_kafka_resp_err_t consume_positions_store(struct consume *consume);
 
 /* Adds the partitions that the topics have gained to `rows` and `parts`, unless --partition is
  * given (consume_metadata.c). False: a topic has been deleted, or there is no memory; printed. */

@@ -35,8 +35,10 @@ static enum cli_exit commit(struct consume *consume)
     struct client *client = &consume->client;
     enum cli_exit code = cli_flush(client->cli);
     if (code != CLI_OK || consume->never_commits) return code;
-    rd_kafka_resp_err_t error =
-        client->rd.commit_queue(client->handle, NULL, consume->queue, NULL, NULL);
+    rd_kafka_resp_err_t error = consume_positions_store(consume);
+    if (error != RD_KAFKA_RESP_ERR_NO_ERROR)
+        cli_warn(client->cli, "could not fetch the group's offsets: %s", client->rd.err2str(error));
+    error = client->rd.commit_queue(client->handle, NULL, consume->queue, NULL, NULL);
     if (error == RD_KAFKA_RESP_ERR_NO_ERROR) {
         rd_kafka_event_t *event;
         do {
@@ -69,6 +71,7 @@ static enum cli_exit take(struct consume *consume, const rd_kafka_message_t *mes
     if (message->err == RD_KAFKA_RESP_ERR__PARTITION_EOF) {
         struct consume_part *part = consume_part_of(consume, message);
         if (part != NULL) *part = (struct consume_part){.done = true, .stop = message->offset};
+        consume_positions_take_end(consume, message);
         return CLI_OK;
     }
     /* The library reconnects by itself. */
@@ -154,6 +157,8 @@ static enum cli_exit read_assigned(struct consume *consume)
         if (!keep_waiting(consume, &waited)) code = CLI_FAILED;
         consume->active_ms = clock_now_ms();
     }
+    uncommitted =
+        uncommitted || (consume->commits_positions && count_unfinished(consume, KAFKA_NONE) > 0);
     return code == CLI_OK && uncommitted ? commit(consume) : code;
 }
 
@@ -192,6 +197,7 @@ enum cli_exit consume_grouped(struct consume *consume)
         if (first == i)
             client->rd.topic_partition_list_add(topics, cli->words[i], RD_KAFKA_PARTITION_UA);
     }
+    consume_positions_begin(consume);
     consume->queue = client->rd.queue_new(client->handle);
     (void)client->rd.poll_set_consumer(client->handle);
     rd_kafka_resp_err_t error = client->rd.subscribe(client->handle, topics);

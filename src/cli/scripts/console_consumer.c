@@ -149,7 +149,8 @@ static int run(struct script *script)
     struct consume consume = {.printer.print = print_record,
                               .printer.context = &formatter,
                               .client.default_id = "console-consumer",
-                              .client.tolerant = true};
+                              .client.tolerant = true,
+                              .commits_positions = true};
     if (!check_options(script) || !formatter_open(script, &formatter)) return CLI_USAGE;
     int64_t limit = number_of(script, "max-messages"), timeout_ms = number_of(script, "timeout-ms");
     bool found = false;

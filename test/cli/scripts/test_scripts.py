@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 from comparison import CLASSES, SETTINGS
-from dohle import DOHLE, Node, check_dohle
+from dohle import DOHLE, Node, check_dohle, until
 from nodes import Cluster
 
 
@@ -241,3 +241,34 @@ def test_round_robin_partitioner(script):
 @pytest.mark.parametrize("source", ["true |", "</dev/null"])
 def test_empty_input_needs_no_broker(source):
     subprocess.run(f"{source} {DOHLE} kafka-console-producer --bootstrap-server {Node().address} --topic t --max-block-ms 1000", shell=True, check=True)
+
+
+def committed(script, group):
+    """The group's offsets by partition."""
+    return {int(row[2]): int(row[3]) for row in map(str.split, script(f"consumer-groups --describe --group {group}").stdout.splitlines())
+            if row[:1] == [group] and row[3] != "-"}
+
+
+@pytest.mark.parametrize("command", ["kafka-console-consumer --max-messages 3 --topic", "consume --from latest --follow --count 3"])
+def test_a_group_resumes_in_partitions_that_were_idle(script, node, command):
+    name = f"idle-{command.split()[0]}"
+    script(f"topics --create --topic {name} --partitions 3")
+    check_dohle("produce", name, "-p", 1, "-b", node.address, input="old\n")
+    words = [*command.split(), name, "--group", name, "--bootstrap-server", node.address]
+    with subprocess.Popen([DOHLE, *words], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as first:
+        try:
+            until(lambda: committed(script, name) == {0: 0, 1: 1, 2: 0}, "the positions")
+        finally:
+            first.terminate()
+    for partition in range(3):
+        check_dohle("produce", name, "-p", partition, "-b", node.address, input=f"new-{partition}\n")
+    assert sorted(check_dohle(*words).stdout.split()) == ["new-0", "new-1", "new-2"]
+
+
+def test_a_group_that_stops_early_keeps_its_unread_records(script, node):
+    script("topics --create --topic unread --partitions 3")
+    for partition in range(3):
+        check_dohle("produce", "unread", "-p", partition, "-b", node.address, input=f"{partition}\n")
+    read = "console-consumer --topic unread --group unread --timeout-ms 20000"
+    first = script(f"{read} --from-beginning --max-messages 1").stdout
+    assert sorted((first + script(f"{read} --max-messages 2").stdout).split()) == ["0", "1", "2"]
