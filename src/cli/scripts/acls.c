@@ -77,12 +77,18 @@ static struct view trimmed(const char *text)
     return config_trim(view_of_string(text));
 }
 
+/* Kafka's script takes DescribeConfigs in any case, but not DESCRIBE_CONFIGS. */
+static int8_t code_of(enum acl_element element, struct view name)
+{
+    return sasl_contains(name, "_") || sasl_contains(name, "-") ? 0 : acl_code(element, name);
+}
+
 /* Filters that match every ACL of the resources that the options name. */
 static int read_resources(struct script *script, struct acls *out)
 {
     const char *pattern = script_value(script, "resource-pattern-type"), *name;
     binding acl = {.pattern_type =
-                       acl_code(ACL_PATTERNS, trimmed(pattern != NULL ? pattern : "literal")),
+                       code_of(ACL_PATTERNS, view_of_string(pattern != NULL ? pattern : "literal")),
                    .principal = VIEW_NULL,
                    .host = VIEW_NULL,
                    .operation = ACL_ANY,
@@ -96,7 +102,8 @@ static int read_resources(struct script *script, struct acls *out)
         for (int at = 0;
              acl.resource_type != ACL_CLUSTER &&
              (name = script_next(script, resource_options[acl.resource_type], &at)) != NULL;) {
-            acl.resource_name = trimmed(name);
+            acl.resource_name =
+                acl.resource_type == ACL_TRANSACTIONAL_ID ? view_of_string(name) : trimmed(name);
             append(script, out, acl);
         }
     bool cluster = script_has(script, "idempotent") ||
@@ -133,10 +140,12 @@ static int read_operations(struct script *script, int8_t type, uint32_t *out)
     if (script_has(script, "producer") || script_has(script, "consumer"))
         *out = operations_of_roles(script, type);
     for (int at = 0; (name = script_next(script, "operation", &at)) != NULL;) {
-        uint32_t bit = BIT(acl_code(ACL_OPERATIONS, trimmed(name)));
+        uint32_t bit = BIT(code_of(ACL_OPERATIONS, trimmed(name)));
         if ((bit & (acl_type_operations(type) | BIT(ACL_ALL))) == 0)
-            return cli_fail(script->cli, CLI_USAGE, "a %s has no operation \"%s\"",
-                            acl_name(ACL_TYPES, type), name);
+            return cli_fail(
+                script->cli, CLI_USAGE,
+                "a %s has no operation \"%s\"; give one of its own, in a spelling such as Read or DescribeConfigs",
+                acl_name(ACL_TYPES, type), name);
         *out |= bit;
     }
     if (*out == 0)
@@ -361,6 +370,10 @@ static int run(struct script *script)
             return CLI_USAGE;
     for (size_t i = 0; i < ARRAY_SIZE(conflicts); i++)
         if (!script_excludes(script, conflicts[i][0], conflicts[i][1])) return CLI_USAGE;
+    if (!script_has(script, "producer") &&
+        (!script_excludes(script, "consumer", "cluster") ||
+         !script_excludes(script, "consumer", "transactional-id")))
+        return CLI_USAGE;
     /* Without a principal, Kafka's --remove overlooks these options and removes every ACL. */
     bool narrowed = script_has(script, "operation") || script_has(script, "producer") ||
                     script_has(script, "consumer");
@@ -373,27 +386,28 @@ static int run(struct script *script)
 }
 
 static const struct script_option options[] = {
-    {"list",                  SCRIPT_ACTION, NULL,         NULL},
-    {"add",                   SCRIPT_ACTION, NULL,         NULL},
-    {"remove",                SCRIPT_ACTION, NULL,         NULL},
-    {"topic",                 SCRIPT_VALUES, NULL,         NULL},
-    {"group",                 SCRIPT_VALUES, NULL,         NULL},
-    {"cluster",               SCRIPT_FLAG,   NULL,         NULL},
-    {"transactional-id",      SCRIPT_VALUES, NULL,         NULL},
-    {"delegation-token",      SCRIPT_VALUES, NULL,         NULL},
-    {"user-principal",        SCRIPT_VALUES, NULL,         NULL},
-    {"resource-pattern-type", SCRIPT_VALUE,  NULL,         NULL},
-    {"principal",             SCRIPT_VALUES, "list",       NULL},
-    {"allow-principal",       SCRIPT_VALUES, "add,remove", NULL},
-    {"deny-principal",        SCRIPT_VALUES, "add,remove", NULL},
-    {"allow-host",            SCRIPT_VALUES, "add,remove", NULL},
-    {"deny-host",             SCRIPT_VALUES, "add,remove", NULL},
-    {"operation",             SCRIPT_VALUES, "add,remove", NULL},
-    {"producer",              SCRIPT_FLAG,   "add,remove", NULL},
-    {"consumer",              SCRIPT_FLAG,   "add,remove", NULL},
-    {"idempotent",            SCRIPT_FLAG,   "add,remove", NULL},
-    {"force",                 SCRIPT_FLAG,   NULL,         NULL},
-    {NULL,                    SCRIPT_FLAG,   NULL,         NULL},
+    {"list",                  SCRIPT_ACTION,  NULL,         NULL                },
+    {"add",                   SCRIPT_ACTION,  NULL,         NULL                },
+    {"remove",                SCRIPT_ACTION,  NULL,         NULL                },
+    {"topic",                 SCRIPT_VALUES,  NULL,         NULL                },
+    {"group",                 SCRIPT_VALUES,  NULL,         NULL                },
+    {"cluster",               SCRIPT_FLAG,    NULL,         NULL                },
+    {"transactional-id",      SCRIPT_VALUES,  NULL,         NULL                },
+    {"delegation-token",      SCRIPT_VALUES,  NULL,         NULL                },
+    {"user-principal",        SCRIPT_VALUES,  NULL,         NULL                },
+    {"resource-pattern-type", SCRIPT_VALUE,   NULL,         NULL                },
+    {"principal",             SCRIPT_VALUES,  "list",       NULL                },
+    {"allow-principal",       SCRIPT_VALUES,  "add,remove", NULL                },
+    {"deny-principal",        SCRIPT_VALUES,  "add,remove", NULL                },
+    {"allow-host",            SCRIPT_VALUES,  "add,remove", NULL                },
+    {"deny-host",             SCRIPT_VALUES,  "add,remove", NULL                },
+    {"operation",             SCRIPT_VALUES,  "add,remove", NULL                },
+    {"producer",              SCRIPT_FLAG,    "add,remove", NULL                },
+    {"consumer",              SCRIPT_FLAG,    "add,remove", NULL                },
+    {"idempotent",            SCRIPT_FLAG,    "add,remove", NULL                },
+    {"force",                 SCRIPT_FLAG,    NULL,         NULL                },
+    {"bootstrap-controller",  SCRIPT_REFUSED, NULL,         SCRIPT_BROKER_ADVICE},
+    {NULL,                    SCRIPT_FLAG,    NULL,         NULL                },
 };
 
 const struct script_command script_acls = {

@@ -1,6 +1,7 @@
 /* configs.c - kafka-configs: its options, and the configs of topics, brokers and groups. */
 #include "cli/scripts/configs.h"
 
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -75,13 +76,20 @@ static int check_entities(struct script *script, const struct entities *entities
 static int read_entities(struct script *script, struct entities *out)
 {
     int named = 0;
+    bool general = false, specific = false;
     *out = (struct entities){0};
     for (const struct script_given *given = script->given;
          given < script->given + script->given_count; given++) {
         const struct entity_type *type = type_of(script, given);
         bool is_type = strcmp(given->name, "entity-type") == 0;
-        bool is_name =
-            !is_type && (type != NULL || strncmp(given->name, "entity-", strlen("entity-")) == 0);
+        bool is_general = strncmp(given->name, "entity-", strlen("entity-")) == 0;
+        bool is_name = !is_type && (type != NULL || is_general);
+        general = general || is_general;
+        specific = specific || (type != NULL && !is_general);
+        if (general && specific)
+            return cli_fail(
+                script->cli, CLI_USAGE,
+                "use either --entity-type and --entity-name, or options such as --topic and --user");
         if (is_type && type == NULL)
             return cli_fail(script->cli, CLI_USAGE, "unknown entity type \"%s\"", given->value);
         if ((type != NULL && out->count == 2) || (is_name && named == 2))
@@ -94,24 +102,58 @@ static int read_entities(struct script *script, struct entities *out)
     return CLI_USAGE;
 }
 
-/* "a=1,b=[2,3]". The messages quote nothing, because a value may be a password. */
-static bool add_pairs(struct script *script, const char *text, struct properties *out)
+/* As sasl_until(), but a separator before a closing bracket does not count. */
+static struct view until_outside_brackets(struct view *rest, char separator)
 {
-    char *pair = script_list(script, strlen(text) + 1, 1);
-    while (*text != '\0') {
-        uint32_t size = 0;
-        for (bool grouped = false; *text != '\0' && (grouped || *text != ','); text++) {
-            if (*text == '[' || *text == ']')
-                grouped = *text == '[';
-            else
-                pair[size++] = *text;
-        }
-        text += *text == ',';
-        struct view value = view_of(pair, size), name = sasl_until(&value, '=');
-        if (!value.null && properties_set(out, config_trim(name), config_trim(value),
-                                          &script->arena) == PROPERTIES_OK)
+    struct view all = *rest;
+    uint32_t found = all.size;
+    bool inside = false;
+    for (uint32_t at = all.size; at-- > 0;) {
+        if (all.data[at] == '[' || all.data[at] == ']') inside = all.data[at] == ']';
+        if (all.data[at] == (uint8_t)separator && !inside) found = at;
+    }
+    *rest = found == all.size ? VIEW_NULL : view_of(all.data + found + 1, all.size - found - 1);
+    return view_of(all.data, found);
+}
+
+static struct view without_brackets(struct script *script, struct view text)
+{
+    char *copy = script_list(script, text.size + 1U, 1), *end = copy;
+    for (uint32_t i = 0; i < text.size; i++)
+        if (text.data[i] != '[' && text.data[i] != ']') *end++ = (char)text.data[i];
+    return config_trim(view_of(copy, (uint32_t)(end - copy)));
+}
+
+/* "a=1,b=[2,3]". The messages quote nothing, because a value may be a password. */
+static bool add_pairs(struct script *script, struct view text, struct properties *out)
+{
+    while (text.size > 0 && text.data[text.size - 1] == ',')
+        text.size--;
+    while (!text.null) {
+        struct view pair = until_outside_brackets(&text, ','),
+                    name = until_outside_brackets(&pair, '='),
+                    value = pair.null ? VIEW_NULL : until_outside_brackets(&pair, '=');
+        if (!value.null && pair.null &&
+            properties_set(out, config_trim(name), without_brackets(script, value),
+                           &script->arena) == PROPERTIES_OK)
             continue;
-        (void)cli_fail(script->cli, CLI_USAGE, "--add-config takes NAME=VALUE,NAME=[ITEM,ITEM]");
+        (void)cli_fail(
+            script->cli, CLI_USAGE,
+            "--add-config takes NAME=VALUE,NAME=VALUE; put a value with , or = in square brackets");
+        return false;
+    }
+    return true;
+}
+
+/* A broker would store a config of any name. */
+static bool check_names(struct script *script, const struct properties *added)
+{
+    for (uint32_t i = 0; i < added->count; i++) {
+        if (fnmatch("*[!$a-zA-Z0-9._-]*", script_string(script, added->items[i].name), 0) != 0)
+            continue;
+        (void)cli_fail(
+            script->cli, CLI_USAGE,
+            "the name of config number %u is invalid; use only letters, digits and . _ - $", i + 1);
         return false;
     }
     return true;
@@ -120,12 +162,13 @@ static bool add_pairs(struct script *script, const char *text, struct properties
 static bool read_changes(struct script *script, struct entity_changes *out)
 {
     struct properties added = {0};
-    const char *text, *deleted = "";
+    const char *text = script_value(script, "add-config"), *deleted = "";
     if (!script_excludes(script, "add-config", "add-config-file") ||
         !script_properties(script, "add-config-file", NULL, &added))
         return false;
-    for (int at = 0; (text = script_next(script, "add-config", &at)) != NULL;)
-        if (!add_pairs(script, text, &added)) return false;
+    if ((text != NULL && !add_pairs(script, view_of_string(text), &added)) ||
+        !check_names(script, &added))
+        return false;
     for (int at = 0; (text = script_next(script, "delete-config", &at)) != NULL;)
         deleted = script_format(script, "%s,%s", deleted, text);
     out->count = 0;
@@ -363,29 +406,30 @@ static int run(struct script *script)
 }
 
 static const struct script_option options[] = {
-    {"describe",        SCRIPT_ACTION, NULL,       NULL},
-    {"alter",           SCRIPT_ACTION, NULL,       NULL},
-    {"entity-type",     SCRIPT_VALUES, NULL,       NULL},
-    {"entity-name",     SCRIPT_VALUES, NULL,       NULL},
-    {"entity-default",  SCRIPT_FLAG,   NULL,       NULL},
-    {"all",             SCRIPT_FLAG,   "describe", NULL},
-    {"add-config",      SCRIPT_VALUES, "alter",    NULL},
-    {"add-config-file", SCRIPT_VALUE,  "alter",    NULL},
-    {"delete-config",   SCRIPT_VALUES, "alter",    NULL},
-    {"topic",           SCRIPT_VALUE,  NULL,       NULL},
-    {"client",          SCRIPT_VALUE,  NULL,       NULL},
-    {"user",            SCRIPT_VALUE,  NULL,       NULL},
-    {"broker",          SCRIPT_VALUE,  NULL,       NULL},
-    {"broker-logger",   SCRIPT_VALUE,  NULL,       NULL},
-    {"ip",              SCRIPT_VALUE,  NULL,       NULL},
-    {"client-metrics",  SCRIPT_VALUE,  NULL,       NULL},
-    {"group",           SCRIPT_VALUE,  NULL,       NULL},
-    {"client-defaults", SCRIPT_FLAG,   NULL,       NULL},
-    {"user-defaults",   SCRIPT_FLAG,   NULL,       NULL},
-    {"broker-defaults", SCRIPT_FLAG,   NULL,       NULL},
-    {"ip-defaults",     SCRIPT_FLAG,   NULL,       NULL},
-    {"force",           SCRIPT_FLAG,   NULL,       NULL}, /* The script never asks. */
-    {NULL,              SCRIPT_FLAG,   NULL,       NULL},
+    {"describe",             SCRIPT_ACTION,  NULL,       NULL                },
+    {"alter",                SCRIPT_ACTION,  NULL,       NULL                },
+    {"entity-type",          SCRIPT_VALUES,  NULL,       NULL                },
+    {"entity-name",          SCRIPT_VALUES,  NULL,       NULL                },
+    {"entity-default",       SCRIPT_FLAG,    NULL,       NULL                },
+    {"all",                  SCRIPT_FLAG,    "describe", NULL                },
+    {"add-config",           SCRIPT_VALUE,   "alter",    NULL                },
+    {"add-config-file",      SCRIPT_VALUE,   "alter",    NULL                },
+    {"delete-config",        SCRIPT_VALUES,  "alter",    NULL                },
+    {"topic",                SCRIPT_VALUE,   NULL,       NULL                },
+    {"client",               SCRIPT_VALUE,   NULL,       NULL                },
+    {"user",                 SCRIPT_VALUE,   NULL,       NULL                },
+    {"broker",               SCRIPT_VALUE,   NULL,       NULL                },
+    {"broker-logger",        SCRIPT_VALUE,   NULL,       NULL                },
+    {"ip",                   SCRIPT_VALUE,   NULL,       NULL                },
+    {"client-metrics",       SCRIPT_VALUE,   NULL,       NULL                },
+    {"group",                SCRIPT_VALUE,   NULL,       NULL                },
+    {"client-defaults",      SCRIPT_FLAG,    NULL,       NULL                },
+    {"user-defaults",        SCRIPT_FLAG,    NULL,       NULL                },
+    {"broker-defaults",      SCRIPT_FLAG,    NULL,       NULL                },
+    {"ip-defaults",          SCRIPT_FLAG,    NULL,       NULL                },
+    {"force",                SCRIPT_FLAG,    NULL,       NULL                }, /* The script never asks. */
+    {"bootstrap-controller", SCRIPT_REFUSED, NULL,       SCRIPT_BROKER_ADVICE},
+    {NULL,                   SCRIPT_FLAG,    NULL,       NULL                },
 };
 
 const struct script_command script_configs = {

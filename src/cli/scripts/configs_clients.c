@@ -228,6 +228,11 @@ int configs_clients_alter(struct script *script,
     if (credentials < changes.count || !is_one_user(entities))
         return cli_fail(script->cli, CLI_USAGE,
                         "change SCRAM credentials for one named user, and without quotas");
+    /* A broker takes one change of a user at a time. ZooKeeper took several. */
+    if (credentials > 1 && !script_has(script, "zookeeper"))
+        return cli_fail(
+            script->cli, CLI_USAGE,
+            "only one SCRAM credential can be changed at a time; run the script once for each mechanism");
     for (int32_t i = 0; code == CLI_OK && i < changes.count; i++)
         code = alter_credential(script, entities->names[0], &changes.items[i]);
     return code;

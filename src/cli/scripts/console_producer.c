@@ -121,6 +121,21 @@ static bool take_line(struct produce *produce, struct view line)
     return true;
 }
 
+static bool check_separators(struct script *script, const struct console_producer *p)
+{
+    const struct view texts[] = {p->headers_delimiter, p->headers_separator,
+                                 p->header_key_separator, p->null_marker};
+    bool distinct = !view_equal(p->key_separator, p->null_marker);
+    for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
+        for (size_t j = 0; j < i; j++)
+            distinct = distinct && !view_equal(texts[i], texts[j]);
+    if (!distinct)
+        (void)cli_fail(
+            script->cli, CLI_USAGE,
+            "give different values to headers.delimiter, headers.separator and headers.key.separator, and a null.marker that is no separator");
+    return distinct;
+}
+
 static bool read_format(struct script *script, struct console_producer *p)
 {
     struct properties all = {0};
@@ -140,7 +155,7 @@ static bool read_format(struct script *script, struct console_producer *p)
     if (p->headers_separator.size == 2) (void)sasl_skip(&p->headers_separator, "\\");
     if (p->key_separator.size > 0 && p->headers_delimiter.size > 0 &&
         p->headers_separator.size > 0 && p->header_key_separator.size > 0)
-        return true;
+        return check_separators(script, p);
     (void)cli_fail(script->cli, CLI_USAGE, "a separator is empty; put it in quotes");
     return false;
 }
@@ -182,7 +197,8 @@ static int run(struct script *script)
                                  .sticky_index = (uint32_t)getpid()};
     const char *codec = script_value(script, "compression-codec");
     int64_t timeout_ms = (int64_t)SCRIPT_TIMEOUT_S * 1000;
-    if (!script_requires(script, "topic") || !read_format(script, &p) ||
+    if (!script_requires(script, "topic") ||
+        !script_excludes(script, "command-config", "producer.config") || !read_format(script, &p) ||
         !script_integer(script, "max-block-ms", (struct cli_range){0, INT64_MAX}, &timeout_ms))
         return CLI_USAGE;
     if (codec != NULL) script_pass(script, "--compression=%s", *codec != '\0' ? codec : "gzip");
@@ -198,22 +214,23 @@ static int run(struct script *script)
 }
 
 static const struct script_option options[] = {
-    {"topic",                                 SCRIPT_VALUE,    NULL, NULL                                            },
-    {"reader-property,property",              SCRIPT_VALUES,   NULL, NULL                                            },
-    {"reader-config",                         SCRIPT_VALUE,    NULL, NULL                                            },
-    {"command-property,producer-property",    SCRIPT_VALUES,   NULL, "--set="                                        },
-    {"producer.config",                       SCRIPT_VALUE,    NULL, "--client-config="                              },
-    {"sync",                                  SCRIPT_FLAG,     NULL, NULL                                            },
-    {"compression-codec",                     SCRIPT_OPTIONAL, NULL, NULL                                            },
-    {"request-required-acks",                 SCRIPT_VALUE,    NULL, "--acks="                                       },
-    {"batch-size,max-partition-memory-bytes", SCRIPT_VALUE,    NULL, "--set=batch.size="                             },
-    {"timeout",                               SCRIPT_VALUE,    NULL, "--set=linger.ms="                              },
-    {"message-send-max-retries",              SCRIPT_VALUE,    NULL, "--set=retries="                                },
-    {"retry-backoff-ms",                      SCRIPT_VALUE,    NULL, "--set=retry.backoff.ms="                       },
-    {"request-timeout-ms",                    SCRIPT_VALUE,    NULL, "--set=request.timeout.ms="                     },
-    {"max-block-ms",                          SCRIPT_VALUE,    NULL, NULL                                            },
-    {"line-reader",                           SCRIPT_REFUSED,  NULL, "`dohle produce` reads JSON and applies schemas"},
-    {NULL,                                    SCRIPT_FLAG,     NULL, NULL                                            },
+    {"topic",                              SCRIPT_VALUE,    NULL, NULL                                            },
+    {"reader-property,property",           SCRIPT_VALUES,   NULL, NULL                                            },
+    {"reader-config",                      SCRIPT_VALUE,    NULL, NULL                                            },
+    {"command-property,producer-property", SCRIPT_VALUES,   NULL, "--set="                                        },
+    {"producer.config",                    SCRIPT_VALUE,    NULL, "--client-config="                              },
+    {"sync",                               SCRIPT_FLAG,     NULL, NULL                                            },
+    {"compression-codec",                  SCRIPT_OPTIONAL, NULL, NULL                                            },
+    {"request-required-acks",              SCRIPT_VALUE,    NULL, "--acks="                                       },
+    {"batch-size",                         SCRIPT_VALUE,    NULL, "--set=batch.size="                             },
+    {"max-partition-memory-bytes",         SCRIPT_VALUE,    NULL, "--set=batch.size="                             },
+    {"timeout",                            SCRIPT_VALUE,    NULL, "--set=linger.ms="                              },
+    {"message-send-max-retries",           SCRIPT_VALUE,    NULL, "--set=retries="                                },
+    {"retry-backoff-ms",                   SCRIPT_VALUE,    NULL, "--set=retry.backoff.ms="                       },
+    {"request-timeout-ms",                 SCRIPT_VALUE,    NULL, "--set=request.timeout.ms="                     },
+    {"max-block-ms",                       SCRIPT_VALUE,    NULL, NULL                                            },
+    {"line-reader",                        SCRIPT_REFUSED,  NULL, "`dohle produce` reads JSON and applies schemas"},
+    {NULL,                                 SCRIPT_FLAG,     NULL, NULL                                            },
 };
 
 const struct script_command script_console_producer = {

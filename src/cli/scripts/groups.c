@@ -3,6 +3,7 @@
  * As in Kafka, an error of a group is printed and does not change the exit code. */
 #include "cli/scripts/groups.h"
 
+#include <fnmatch.h>
 #include <strings.h>
 
 #include "cli/admin/group_reset.h"
@@ -12,6 +13,7 @@
 struct selected_group {
     const char *name;
     struct view type, state; /* Empty if the group was not listed. */
+    struct group_offsets offsets;
     struct offset_rows rows;
 };
 
@@ -32,6 +34,13 @@ static bool is_among(const char *list, struct view name)
     return found;
 }
 
+static bool is_selected(struct selection groups, const char *name)
+{
+    for (size_t i = 0; i < groups.count; i++)
+        if (strcmp(groups.items[i].name, name) == 0) return true;
+    return false;
+}
+
 /* The groups of --group, or else all consumer groups that --state and --type let through. */
 static struct selection select_groups(struct script *script)
 {
@@ -41,7 +50,7 @@ static struct selection select_groups(struct script *script)
     if (!script_has(script, "group")) (void)!group_list(&script->talk, &all);
     SCRIPT_LIST(script, out.items, all.count + (size_t)script->given_count);
     for (int at = 0; (name = script_next(script, "group", &at)) != NULL;)
-        out.items[out.count++].name = name;
+        if (!is_selected(out, name)) out.items[out.count++].name = name;
     for (size_t i = 0; i < all.count; i++) {
         const struct list_groups_response_listed_group *group = &all.items[i];
         if ((group->protocol_type.size == 0 || view_is(group->protocol_type, "consumer")) &&
@@ -143,40 +152,77 @@ static bool is_inactive(struct talk *talk, const char *name)
     return !active;
 }
 
-/* Leaves in the group's rows what was or would be committed. */
-static int reset_group(struct script *script,
-                       struct selected_group *selected,
-                       struct group_reset reset)
+/* `dohle group` also changes share groups. */
+static bool open_offsets(struct talk *talk, const char *name, struct group_offsets *out)
+{
+    if (!group_offsets_open(talk, name, out)) return false;
+    if (out->share)
+        talk_report(talk, TALK_ERROR,
+                    "Group %s is a share group; change its offsets with `dohle group`.", name);
+    return !out->share;
+}
+
+/* Kafka's script changes nothing if two --topic options overlap. */
+static int select_partitions(struct script *script,
+                             const struct group_offsets *group,
+                             struct offset_rows *rows)
+{
+    struct offset_rows named = {0};
+    const char *text;
+    if (script_has(script, "from-file")) return groups_read_plan(script, group->group, rows);
+    if (group->committed.count == 0 && script_has(script, "all-topics")) return CLI_OK;
+    int code = (int)group_reset_select(&script->talk, group, rows);
+    for (int at = 0; code == CLI_OK && (text = script_next(script, "topic", &at)) != NULL;)
+        code = offsets_add_selection(&script->talk, &named, text);
+    if (code != CLI_OK || named.count <= rows->count || script_has(script, "to-current"))
+        return code;
+    talk_report(&script->talk, TALK_ERROR, "--topic names a partition twice; name it only once");
+    return CLI_FAILED;
+}
+
+/* Leaves in the group's rows what is to be committed. An active group gets none. */
+static int plan_reset(struct script *script,
+                      struct selected_group *selected,
+                      struct group_reset reset)
 {
     struct talk *talk = &script->talk;
-    struct group_offsets group;
-    struct offset_rows rows = {0};
-    if (!is_inactive(talk, selected->name) || !group_offsets_open(talk, selected->name, &group))
-        return CLI_FAILED;
-    if (group.committed.count == 0 && script_has(script, "all-topics")) return CLI_OK;
-    int code = (int)group_reset_select(talk, &group, &rows);
+    if (!is_inactive(talk, selected->name)) return CLI_OK;
+    if (!open_offsets(talk, selected->name, &selected->offsets)) return CLI_FAILED;
+    int code = select_partitions(script, &selected->offsets, &selected->rows);
+    if (code != CLI_OK || selected->rows.count == 0) return code;
+    return group_offsets_plan(talk, &selected->offsets, reset, &selected->rows) &&
+                   offsets_report(talk, &selected->rows)
+               ? CLI_OK
+               : CLI_FAILED;
+}
+
+/* Kafka's script ends at the first group that fails, in no fixed order. So none is changed unless
+ * all have a plan. */
+static int reset_groups(struct script *script, struct selection groups)
+{
+    struct group_reset reset;
+    int code = (int)group_reset_read(script->cli, &reset);
+    for (size_t i = 0; code == CLI_OK && i < groups.count; i++)
+        code = plan_reset(script, &groups.items[i], reset);
     if (code != CLI_OK) return code;
-    if (!group_offsets_plan(talk, &group, reset, &rows) || !offsets_report(talk, &rows) ||
-        (script_has(script, "execute") &&
-         (!group_offsets_commit(talk, &group, &rows) || !offsets_report(talk, &rows))))
-        return CLI_FAILED;
-    selected->rows = rows;
+    if (!script_has(script, "execute") && !script_has(script, "dry-run"))
+        cli_warn(script->cli, "nothing is reset without --execute");
+    for (struct selected_group *group = groups.items; group < groups.items + groups.count; group++)
+        if (script_has(script, "execute") && group->rows.count > 0 &&
+            (!group_offsets_commit(&script->talk, &group->offsets, &group->rows) ||
+             !offsets_report(&script->talk, &group->rows)))
+            group->rows.count = 0;
     return CLI_OK;
 }
 
 static int reset_offsets(struct script *script, struct selection groups)
 {
-    struct group_reset reset;
     bool export = script_has(script, "export"),
          single = script_has(script, "group") && groups.count == 1;
-    int width = GROUPS_COLUMN_WIDTH;
-    if (group_reset_read(script->cli, &reset) != CLI_OK) return CLI_USAGE;
-    if (!script_has(script, "execute") && !script_has(script, "dry-run"))
-        cli_warn(script->cli, "nothing is reset without --execute");
-    for (size_t i = 0; i < groups.count; i++) {
-        if (reset_group(script, &groups.items[i], reset) == CLI_USAGE) return CLI_USAGE;
+    int width = GROUPS_COLUMN_WIDTH, code = reset_groups(script, groups);
+    if (code != CLI_OK) return code == CLI_USAGE ? CLI_USAGE : CLI_OK;
+    for (size_t i = 0; i < groups.count; i++)
         width = topic_width(width, &groups.items[i].rows);
-    }
     if (!export && groups.count > 0)
         out_format(script->out, "\n%-*s %-*s %-10s %s", groups.name_width, "GROUP", width, "TOPIC",
                    "PARTITION", "NEW-OFFSET");
@@ -203,8 +249,7 @@ static void delete_offsets(struct script *script, const char *name)
     struct talk *talk = &script->talk;
     struct group_offsets group;
     struct offset_rows rows = {0};
-    if (!group_offsets_open(talk, name, &group) ||
-        group_reset_select(talk, &group, &rows) != CLI_OK ||
+    if (!open_offsets(talk, name, &group) || group_reset_select(talk, &group, &rows) != CLI_OK ||
         !group_offsets_delete(talk, &group, &rows))
         return;
     if (offsets_report(talk, &rows))
@@ -249,6 +294,29 @@ static bool check_filter(struct script *script, const char *option, const char *
     return true;
 }
 
+/* `dohle group` takes more forms of a time than Kafka's script, and no negative offset. */
+static bool check_offset_options(struct script *script)
+{
+    const char *time = script_value(script, "to-datetime");
+    int64_t offset = 0;
+    if (script_does(script, "delete-offsets") && script_count(script, "group") > 1) {
+        (void)cli_fail(script->cli, CLI_USAGE,
+                       "--delete-offsets takes one --group; run the script once for each group");
+        return false;
+    }
+    if (time != NULL && fnmatch("[0-9]*-*-*T*:*:*.[0-9]*", time, 0) != 0) {
+        (void)cli_fail(script->cli, CLI_USAGE,
+                       "--to-datetime takes a time such as 2026-11-30T10:00:00.000, not \"%s\"",
+                       time);
+        return false;
+    }
+    if (!script_integer(script, "to-offset", (struct cli_range){INT64_MIN, INT64_MAX}, &offset))
+        return false;
+    if (script_has(script, "to-offset"))
+        script_pass(script, "--to-offset=%lld", (long long)MAX(offset, 0));
+    return true;
+}
+
 static int run(struct script *script)
 {
     static const char *const conflicts[][2] = {
@@ -268,7 +336,7 @@ static int run(struct script *script)
                         !script_has(script, "from-file"));
     if ((!script_does(script, "list") && !script_has(script, "all-groups") &&
          !script_requires(script, "group")) ||
-        (needs_topic && !script_requires(script, "topic")) ||
+        (needs_topic && !script_requires(script, "topic")) || !check_offset_options(script) ||
         !check_filter(script, "type", "Classic,Consumer") ||
         !check_filter(
             script, "state",
@@ -297,11 +365,11 @@ static const struct script_option options[] = {
     {"to-earliest",    SCRIPT_FLAG,     "reset-offsets",                                "--to-earliest" },
     {"to-latest",      SCRIPT_FLAG,     "reset-offsets",                                "--to-latest"   },
     {"to-current",     SCRIPT_FLAG,     "reset-offsets",                                "--to-current"  },
-    {"to-offset",      SCRIPT_VALUE,    "reset-offsets",                                "--to-offset="  },
-    {"to-datetime",    SCRIPT_VALUE,    "reset-offsets",                                "--to-datetime="},
+    {"to-offset",      SCRIPT_FIRST,    "reset-offsets",                                NULL            },
+    {"to-datetime",    SCRIPT_FIRST,    "reset-offsets",                                "--to-datetime="},
     {"by-duration",    SCRIPT_VALUE,    "reset-offsets",                                "--by-duration="},
     {"shift-by",       SCRIPT_VALUE,    "reset-offsets",                                "--shift-by="   },
-    {"from-file",      SCRIPT_VALUE,    "reset-offsets",                                "--from-file="  },
+    {"from-file",      SCRIPT_FIRST,    "reset-offsets",                                "--from-file="  },
     {"dry-run",        SCRIPT_FLAG,     "reset-offsets",                                NULL            },
     {"execute",        SCRIPT_FLAG,     "reset-offsets,delete,delete-offsets",          NULL            },
     {"export",         SCRIPT_FLAG,     "reset-offsets",                                NULL            },

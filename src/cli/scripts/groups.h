@@ -8,3 +8,6 @@
 
 /* Prints one group for --describe, or reports an error. */
 void groups_describe(struct script *script, const char *name);
+
+/* Sets `target` of the rows that --from-file has for this group (groups_plan.c). */
+MUST_USE int groups_read_plan(struct script *script, const char *group, struct offset_rows *rows);

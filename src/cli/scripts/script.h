@@ -13,7 +13,8 @@
 enum script_kind {
     SCRIPT_ACTION, /* Exactly one must be given, if the script has any. */
     SCRIPT_FLAG,
-    SCRIPT_VALUE,
+    SCRIPT_VALUE,    /* Must not be repeated. With `subcommands`, the last counts. */
+    SCRIPT_FIRST,    /* A value of which the first counts. */
     SCRIPT_VALUES,   /* May be repeated. */
     SCRIPT_OPTIONAL, /* Takes the next argument, unless that is an option. */
     SCRIPT_REFUSED
@@ -27,6 +28,8 @@ struct script_option {
      * instead. May be NULL. */
     const char *passed_as;
 };
+
+#define SCRIPT_BROKER_ADVICE "give a broker's address with --bootstrap-server"
 
 struct script;
 
@@ -48,6 +51,7 @@ extern const struct script_command script_acls, script_broker_api_versions, scri
 struct script_given {
     const struct script_option *option;
     const char *name, *value; /* The option's first name; "" without a value. */
+    const char *spelling;     /* The name that was given, in full. */
 };
 
 /* One run of a script. */
@@ -60,6 +64,8 @@ struct script {
     const char *action; /* "" if the script has none. */
     struct script_given *given;
     int given_count;
+    /* What to correct in a spelling that only earlier releases of Kafka take. NULL: nothing. */
+    const char *outdated;
     const char **words;
     int word_count;
     char **passed; /* The arguments for `target`. */
@@ -78,7 +84,11 @@ void script_help(struct script *script);
 const char *script_value(const struct script *script, const char *name);
 bool script_has(const struct script *script, const char *name);
 const char *script_next(const struct script *script, const char *name, int *at);
+int script_count(const struct script *script, const char *name);
 bool script_does(const struct script *script, const char *action);
+
+/* Whether the command line deletes or overwrites something. */
+bool script_is_destructive(const struct script *script);
 
 /* These print an error before they return false. `*out` stays if the option is absent. */
 MUST_USE bool script_integer(struct script *script,

@@ -1,5 +1,7 @@
 /* script_connect.c - a script's way to the `dohle` commands and the admin client. See script.h. */
+#include <ctype.h>
 #include <fnmatch.h>
+#include <stdlib.h>
 
 #include "cli/scripts/script.h"
 #include "regex/regex.h"
@@ -88,12 +90,37 @@ static void report_on_both(struct talk *talk, enum talk_message kind, const char
     script->report(talk, kind, text);
 }
 
+/* Kafka's scripts have no default for the host or the port, and neither has a destructive command
+ * here. */
+static int check_address(struct script *script)
+{
+    const char *given = script_value(script, "bootstrap-server"),
+               *variable = getenv("DOHLE_BOOTSTRAP");
+    struct view rest = config_list(view_of_string(given)), address;
+    if (!script_is_destructive(script)) return CLI_OK;
+    if (!cli_has(script->cli, "bootstrap") && (variable == NULL || *variable == '\0') &&
+        client_config_get(&script->talk.config, "bootstrap.servers") == NULL &&
+        client_config_get(&script->talk.config, "metadata.broker.list") == NULL)
+        return cli_fail(script->cli, CLI_USAGE, "--bootstrap-server is required with --%s",
+                        script->action);
+    while (config_list_next(&rest, &address)) {
+        uint32_t end = address.size;
+        while (end > 0 && isdigit(address.data[end - 1]))
+            end--;
+        if (address.size > 0 && (end == 0 || end == address.size || address.data[end - 1] != ':'))
+            return cli_fail(script->cli, CLI_USAGE,
+                            "--bootstrap-server takes HOST:PORT, not \"%.*s\"", SASL_ARG(address));
+    }
+    return CLI_OK;
+}
+
 int script_connect(struct script *script,
                    const struct cli_command *command,
                    int (*run)(struct script *script))
 {
     struct talk *talk = &script->talk;
     int code = script_configure(script, command);
+    if (code == CLI_OK) code = check_address(script);
     if (code == CLI_OK) code = (int)client_config_check(script->cli, &talk->config, false);
     if (code == CLI_OK) code = talk_connect(talk, true);
     script->report = talk->report;
@@ -137,6 +164,31 @@ int script_fail(struct script *script, int16_t error, struct view message)
     return CLI_FAILED;
 }
 
+/* RE2 accepts some text that Java refuses or reads differently, and would select other topics. */
+static bool is_as_in_java(struct script *script, const char *regex)
+{
+    int depth = 0;
+    for (const char *at = regex; *at != '\0'; at++) {
+        const char *advice = NULL;
+        if (*at == '\\' && at[1] != '\0') {
+            at += at[2] == '{' ? 2 : 1;
+        } else if (depth > 0 && (*at == '[' || (*at == '&' && at[1] == '&'))) {
+            advice = "list the characters in one pair of brackets, such as [a-z0-9]";
+        } else if (*at == '[' || (*at == ']' && depth > 0)) {
+            depth = *at == '[';
+        } else if (*at == '{' && depth == 0) {
+            size_t digits = strspn(at + 1, "0123456789");
+            if (digits == 0 || at[1 + strspn(at + 1, "0123456789,")] != '}')
+                advice = "braces take only a count, such as {2}; separate names with |";
+        }
+        if (advice == NULL) continue;
+        talk_report(&script->talk, TALK_ERROR, "invalid regular expression \"%s\": %s", regex,
+                    advice);
+        return false;
+    }
+    return true;
+}
+
 bool script_match(struct script *script,
                   const char *regex,
                   bool internal,
@@ -144,6 +196,8 @@ bool script_match(struct script *script,
 {
     const struct metadata_response *metadata = script->talk.metadata;
     struct view fault;
+    if (regex != NULL && script_is_destructive(script) && !is_as_in_java(script, regex))
+        return false;
     struct regex *compiled =
         regex == NULL ? NULL : regex_new(&script->arena, view_of_string(regex), &fault);
     if (regex != NULL && compiled == NULL) {
@@ -171,7 +225,9 @@ bool script_select(struct script *script,
     if (filter == NULL) return script_match(script, NULL, internal, out);
     char *regex = script_string(script, config_trim(view_of_string(filter))), *end = regex;
     for (const char *at = regex; *at != '\0'; at++)
-        if (strchr(" \"'", *at) == NULL) *end++ = (char)(*at == ',' ? '|' : *at);
+        if (*at != ' ') *end++ = (char)(*at == ',' ? '|' : *at);
+    while (end > regex && (end[-1] == '"' || end[-1] == '\''))
+        end--;
     *end = '\0';
-    return script_match(script, regex, internal, out);
+    return script_match(script, regex + strspn(regex, "\"'"), internal, out);
 }

@@ -13,13 +13,12 @@ static const struct script_option general_options[] = {
 };
 
 static const struct script_option connection_options[] = {
-    {"bootstrap-server,broker-list",    SCRIPT_VALUE,   NULL, "--bootstrap="    },
-    {"command-config",                  SCRIPT_VALUE,   NULL, "--client-config="},
-    {"bootstrap-controller",            SCRIPT_REFUSED, NULL,
-     "give a broker's address with --bootstrap-server"                          },
+    {"bootstrap-server,broker-list",    SCRIPT_VALUE,   NULL, "--bootstrap="      },
+    {"command-config",                  SCRIPT_VALUE,   NULL, "--client-config="  },
+    {"bootstrap-controller",            SCRIPT_REFUSED, NULL, SCRIPT_BROKER_ADVICE},
     {"zookeeper,authorizer-properties", SCRIPT_REFUSED, NULL,
-     "there is no ZooKeeper; give a broker's address with --bootstrap-server"   },
-    {NULL,                              SCRIPT_FLAG,    NULL, NULL              },
+     "there is no ZooKeeper; give a broker's address with --bootstrap-server"     },
+    {NULL,                              SCRIPT_FLAG,    NULL, NULL                },
 };
 
 /* Walks the script's own options, and then those that it shares. Begin with NULL. */
@@ -46,26 +45,46 @@ static bool is_word(const struct script *script, const struct script_option *opt
 
 /* ---- parsing --------------------------------------------------------------------------------- */
 
-static bool abbreviates(const struct script_option *option, const char *prefix)
+/* The option's name that begins with `prefix`. The null view: none. */
+static struct view complete(const struct script_option *option, const char *prefix)
 {
     struct view rest = config_list(view_of_string(option->names)), name;
-    while (config_list_next(&rest, &name))
-        if (sasl_skip(&name, prefix)) return true;
+    while (config_list_next(&rest, &name)) {
+        struct view end = name;
+        if (sasl_skip(&end, prefix)) return name;
+    }
+    return VIEW_NULL;
+}
+
+static bool is_shared(const struct script_option *option)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(connection_options); i++)
+        if (option == &connection_options[i]) return true;
     return false;
 }
 
-/* A refused option makes no abbreviation ambiguous. NULL: none, or several. */
-static const struct script_option *find(const struct script *script, const char *name)
+/* Sets `*spelling` to the full name. A refused option makes an abbreviation ambiguous only for a
+ * destructive command, so that --partition still creates a topic. NULL: none, or several. */
+static const struct script_option *find(struct script *script,
+                                        const char *name,
+                                        const char **spelling)
 {
     const struct script_option *option = NULL, *found = NULL, *refused = NULL;
     int count = 0;
+    *spelling = name;
     while ((option = next_option(script, option)) != NULL) {
         if (config_list_has(view_of_string(option->names), view_of_string(name))) return option;
-        if (*name == '\0' || is_word(script, option) || !abbreviates(option, name)) continue;
-        *(option->kind == SCRIPT_REFUSED ? &refused : &found) = option;
-        count += option->kind != SCRIPT_REFUSED;
+        if (*name == '\0' || is_word(script, option) || complete(option, name).null) continue;
+        if (option->kind != SCRIPT_REFUSED)
+            found = option, count++;
+        else if (refused == NULL)
+            refused = option;
     }
-    return count == 0 ? refused : count == 1 ? found : NULL;
+    if (count != 1) return count == 0 ? refused : NULL;
+    *spelling = script_string(script, complete(found, name));
+    if (refused != NULL && !is_shared(refused))
+        script->outdated = script_format(script, "--%s is ambiguous; write --%s", name, *spelling);
+    return found;
 }
 
 static int refuse(struct script *script, const char *text, const struct script_option *option)
@@ -80,18 +99,47 @@ static int refuse(struct script *script, const char *text, const struct script_o
     return CLI_USAGE;
 }
 
-static int add(struct script *script, const struct script_option *option, const char *value)
+static const struct script_given *earlier(const struct script *script,
+                                          const struct script_option *option)
+{
+    for (int i = 0; i < script->given_count; i++)
+        if (script->given[i].option == option) return &script->given[i];
+    return NULL;
+}
+
+static int add(struct script *script,
+               const struct script_option *option,
+               const char *spelling,
+               const char *value)
 {
     const char *name = first_name(script, option);
+    const struct script_given *before = earlier(script, option);
     if (option->kind == SCRIPT_ACTION) {
         if (*script->action != '\0' && !script_does(script, name))
             return cli_fail(script->cli, CLI_USAGE, "give only one action, not %s and %s",
                             script->action, name);
         script->action = name;
     }
-    if (option->kind == SCRIPT_VALUE && script_has(script, name))
-        cli_warn(script->cli, "--%s is given more than once; only the last value is used", name);
-    script->given[script->given_count++] = (struct script_given){option, name, value};
+    if (before != NULL && option->kind == SCRIPT_FIRST) {
+        cli_warn(script->cli, "--%s is given more than once; only the first value is used", name);
+        return CLI_OK;
+    }
+    bool repeated =
+        before != NULL && (option->kind == SCRIPT_VALUE || option->kind == SCRIPT_OPTIONAL);
+    if (script->command->subcommands) {
+        if (repeated)
+            cli_warn(script->cli, "--%s is given more than once; only the last value is used",
+                     name);
+    } else if (before != NULL && strcmp(before->spelling, spelling) != 0) {
+        return cli_fail(script->cli, CLI_USAGE, "--%s and --%s cannot be used together; use --%s",
+                        before->spelling, spelling, name);
+    } else if (repeated) {
+        return cli_fail(script->cli, CLI_USAGE, "--%s is given more than once; give it only once",
+                        spelling);
+    }
+    if (strcmp(spelling, "broker-list") == 0)
+        script->outdated = "--broker-list is outdated; write --bootstrap-server";
+    script->given[script->given_count++] = (struct script_given){option, name, value, spelling};
     if (option->passed_as != NULL) script_pass(script, "%s%s", option->passed_as, value);
     return CLI_OK;
 }
@@ -101,7 +149,9 @@ static int take_option(struct script *script, char **argv, int *at)
 {
     const char *text = argv[*at], *name = text + 1 + (text[1] == '-'), *next = argv[*at + 1];
     int size = (int)strcspn(name, "=");
-    const struct script_option *option = find(script, script_format(script, "%.*s", size, name));
+    const char *spelling;
+    const struct script_option *option =
+        find(script, script_format(script, "%.*s", size, name), &spelling);
     if (option == NULL || option->kind == SCRIPT_REFUSED || is_word(script, option))
         return refuse(script, text, option);
     bool has_value = name[size] == '=';
@@ -109,22 +159,23 @@ static int take_option(struct script *script, char **argv, int *at)
         if (has_value)
             cli_warn(script->cli, "--%.*s takes no value, so \"%s\" has no effect", size, name,
                      name + size);
-        return add(script, option, "");
+        return add(script, option, spelling, "");
     }
-    if (has_value) return add(script, option, name + size + 1);
+    if (has_value) return add(script, option, spelling, name + size + 1);
     if (option->kind == SCRIPT_OPTIONAL && (next == NULL || *next == '-'))
-        return add(script, option, "");
+        return add(script, option, spelling, "");
     if (next == NULL) return cli_fail(script->cli, CLI_USAGE, "%s requires a value", text);
     ++*at;
-    return add(script, option, next);
+    return add(script, option, spelling, next);
 }
 
 static int take_word(struct script *script, const char *word)
 {
     const struct script_command *command = script->command;
     if (command->subcommands && *script->action == '\0') {
-        const struct script_option *option = find(script, word);
-        return option != NULL && is_word(script, option) ? add(script, option, "")
+        const char *spelling;
+        const struct script_option *option = find(script, word, &spelling);
+        return option != NULL && is_word(script, option) ? add(script, option, spelling, "")
                                                          : refuse(script, word, option);
     }
     if (script->word_count < command->words_max)
@@ -154,6 +205,8 @@ static int check_action(struct script *script)
                              view_of_string(script->action)))
             return cli_fail(script->cli, CLI_USAGE, "--%s cannot be used with %s%s", given->name,
                             script->command->subcommands ? "" : "--", script->action);
+    if (script->outdated != NULL && script_is_destructive(script))
+        return cli_fail(script->cli, CLI_USAGE, "%s", script->outdated);
     return CLI_OK;
 }
 
@@ -163,7 +216,11 @@ int script_parse(struct script *script, int argc, char **argv)
     SCRIPT_LIST(script, script->given, argc);
     SCRIPT_LIST(script, script->words, argc);
     for (int at = 0; at < argc; at++) {
-        if (strcmp(argv[at], "--") == 0) continue;
+        if (strcmp(argv[at], "--") == 0) {
+            if (script->command->subcommands || at + 1 == argc) continue;
+            cli_warn(script->cli, "the arguments after -- have no effect; remove it to use them");
+            break;
+        }
         int code =
             argv[at][0] == '-' ? take_option(script, argv, &at) : take_word(script, argv[at]);
         if (code != CLI_OK) return code;
@@ -174,7 +231,8 @@ int script_parse(struct script *script, int argc, char **argv)
 
 void script_help(struct script *script)
 {
-    static const char *const values[] = {"", "", " VALUE", " VALUE (may be repeated)", " [VALUE]"};
+    static const char *const values[] = {
+        "", "", " VALUE", " VALUE", " VALUE (may be repeated)", " [VALUE]"};
     struct out *out = script->out;
     out_format(out, "%s: Dohle's version of Kafka's script. See also `dohle help %s`.\n\n",
                script->command->name, script->command->instead);
@@ -221,9 +279,24 @@ bool script_has(const struct script *script, const char *name)
     return script_value(script, name) != NULL;
 }
 
+int script_count(const struct script *script, const char *name)
+{
+    int count = 0;
+    for (int at = 0; script_next(script, name, &at) != NULL;)
+        count++;
+    return count;
+}
+
 bool script_does(const struct script *script, const char *action)
 {
     return strcmp(script->action, action) == 0;
+}
+
+bool script_is_destructive(const struct script *script)
+{
+    return config_list_has(VIEW("alter,delete,delete-offsets,remove"),
+                           view_of_string(script->action)) ||
+           script_has(script, "execute");
 }
 
 bool script_integer(struct script *script, const char *name, struct cli_range range, int64_t *out)
@@ -247,7 +320,8 @@ bool script_requires(struct script *script, const char *name)
 bool script_excludes(struct script *script, const char *one, const char *other)
 {
     if (!script_has(script, one) || !script_has(script, other)) return true;
-    (void)cli_fail(script->cli, CLI_USAGE, "--%s and --%s cannot be used together", one, other);
+    (void)cli_fail(script->cli, CLI_USAGE,
+                   "--%s and --%s cannot be used together; remove one of them", one, other);
     return false;
 }
 
