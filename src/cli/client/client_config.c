@@ -292,8 +292,8 @@ enum cli_exit client_config_read_properties(struct cli *cli,
     return translate_all(&r, &given);
 }
 
-/* Rewrites two forms that librdkafka accepts: an empty host is localhost, and a path after
- * PROTOCOL://HOST:PORT is dropped. A port alone, which would resolve as an IP address, is on
+/* Rewrites the forms that Kafka's clients accept: an empty host is localhost, and only the address
+ * counts in NAME://HOST:PORT/PATH. A port alone, which would resolve as an IP address, is on
  * localhost too. NULL: out of memory. */
 static const char *normalize_bootstrap(struct arena *arena, const char *list)
 {
@@ -312,8 +312,7 @@ static const char *normalize_bootstrap(struct arena *arena, const char *list)
             strspn(host, "0123456789") == (size_t)host_size)
             implied = "localhost:";
         int separators = (int)strspn(end, ", ");
-        out_format(&out, "%.*s%s%.*s%.*s", (int)(host - at), at, implied, host_size, host,
-                   separators, end);
+        out_format(&out, "%s%.*s%.*s", implied, host_size, host, separators, end);
         at = end + separators;
     }
     const char *result = out.failed ? NULL : copy_trimmed(arena, out_so_far(&out));

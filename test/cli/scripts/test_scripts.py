@@ -272,3 +272,12 @@ def test_a_group_that_stops_early_keeps_its_unread_records(script, node):
     read = "console-consumer --topic unread --group unread --timeout-ms 20000"
     first = script(f"{read} --from-beginning --max-messages 1").stdout
     assert sorted((first + script(f"{read} --max-messages 2").stdout).split()) == ["0", "1", "2"]
+
+
+def test_a_listeners_name_may_precede_the_address(node, tmp_path):
+    (tmp_path / "client").write_text(f"bootstrap.servers=OUTSIDE://{node.address}\n")
+    check_dohle("cub", "kafka-ready", "-c", tmp_path / "client", 1, 5)
+    at = ("--bootstrap-server", f"PLAINTEXT_HOST://{node.address},in-2.x://{node.address}", "--topic", "named")
+    check_dohle("kafka-console-producer", *at, "--max-block-ms", 5000, input="x\n")
+    assert check_dohle("kafka-console-consumer", *at, "--from-beginning", "--max-messages", 1).stdout == "x\n"
+    check_dohle("kafka-topics", *at, "--delete")
