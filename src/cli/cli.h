@@ -57,6 +57,7 @@ struct cli_command {
     int words_min, words_max;
     int (*run)(struct cli *cli); /* Returns an enum cli_exit. */
     bool destructive;            /* Never suggested for a mistyped command. */
+    bool is_kafka_script;        /* It runs as one of Kafka's scripts, and follows their rules. */
     bool argparse_spellings;     /* Also -x=VALUE, -xy and shortened names, as Kafka's tool has. */
     bool takes_program;          /* Its first word and all that follows go to `cli->program`. */
 };

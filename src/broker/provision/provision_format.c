@@ -56,7 +56,8 @@ static enum provision_format_verdict choose_quorum(struct provision_format *form
     if (mode == FORMAT_MODE_STANDALONE) {
         if (options->broker_only) return FORMAT_E_NOT_CONTROLLER;
         /* A voter that has lost its disk would become a second, empty cluster with the same id. */
-        if (names_others && !keeps_metadata_log(format)) return FORMAT_E_SECOND_CLUSTER;
+        if (names_others && !format->may_name_others && !keeps_metadata_log(format))
+            return FORMAT_E_SECOND_CLUSTER;
         options->quorum = NODE_QUORUM_STANDALONE;
         return FORMAT_ALLOWED;
     }

@@ -28,6 +28,7 @@ struct provision_format {
     struct node_options options;
     enum provision_format_mode mode;
     bool ignore_formatted;
+    bool may_name_others; /* There is no FORMAT_E_SECOND_CLUSTER. */
 
     /* Set by provision_format_plan(). With a lost directory, only meta.properties is restored. */
     struct lost_identity identity;

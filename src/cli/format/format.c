@@ -103,6 +103,7 @@ static int read_quorum(struct format *format)
     if (cli_has(cli, "standalone")) job->mode = FORMAT_MODE_STANDALONE;
     if (cli_has(cli, "initial-controllers")) job->mode = FORMAT_MODE_INITIAL;
     if (cli_has(cli, "no-initial-controllers")) job->mode = FORMAT_MODE_JOIN;
+    job->may_name_others = cli->command->is_kafka_script;
     job->ignore_formatted = cli_has(cli, "ignore-formatted");
     if (job->mode == FORMAT_MODE_INITIAL && format->settings.voter_count == 0 &&
         initial_voters_read(cli, &format->settings, &format->initial) != CLI_OK)
@@ -269,6 +270,12 @@ static int format_directories(struct cli *cli, struct io *io)
     if (code == CLI_OK && provision_format_run(&format.job) != 0) code = CLI_FAILED;
     if (code == CLI_OK) restore_owners(io, &format.job.options);
     if (code == CLI_OK) print_result(cli, &format.job);
+    if (code == CLI_OK && format.job.mode == FORMAT_MODE_STANDALONE &&
+        format.settings.quorum == NODE_QUORUM_JOIN &&
+        format.job.formatted[format.job.options.metadata_dir])
+        cli_warn(
+            cli,
+            "this node begins a new, empty cluster. If the controllers of controller.quorum.bootstrap.servers already form one, do not start it; empty its directories, and format it with --no-initial-controllers");
     settings_close(&format.settings);
     arena_free(&format.arena);
     return code;

@@ -38,6 +38,7 @@ int script_become(struct script *script, const struct cli_command *command)
     script->target = command != NULL ? *command : (struct cli_command){.options = options};
     script->target.name = script->command->name;
     script->target.words_min = 0;
+    script->target.is_kafka_script = true;
     arena_free(&cli->lists);
     memset((void *)cli->values, 0, sizeof(cli->values));
     cli->given_count = cli->word_count = 0;

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 from comparison import CLASSES, SETTINGS
-from dohle import DOHLE, Node, check_dohle, until
+from dohle import DOHLE, Node, check_dohle, free_port, run_dohle, until
 from nodes import Cluster
 
 
@@ -281,3 +281,24 @@ def test_a_listeners_name_may_precede_the_address(node, tmp_path):
     check_dohle("kafka-console-producer", *at, "--max-block-ms", 5000, input="x\n")
     assert check_dohle("kafka-console-consumer", *at, "--from-beginning", "--max-messages", 1).stdout == "x\n"
     check_dohle("kafka-topics", *at, "--delete")
+
+
+def test_a_cluster_grows_from_a_standalone_controller(tmp_path):
+    """The procedure of Kafka's manual, in which all nodes list all controllers from the beginning."""
+    ports = {node_id: (free_port(), free_port()) for node_id in (1, 2)}
+    nodes, cluster_id = {}, check_dohle("kafka-storage", "random-uuid").stdout.strip()
+    for node_id, (port, controller_port) in ports.items():
+        settings = {"process.roles": "broker,controller", "node.id": node_id, "log.dirs": tmp_path / f"data{node_id}",
+                    "listeners": f"PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller_port}", "controller.listener.names": "CONTROLLER",
+                    "controller.quorum.bootstrap.servers": ",".join(f"127.0.0.1:{each}" for _, each in ports.values())}
+        (tmp_path / str(node_id)).write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
+        nodes[node_id] = Node(settings)
+    first = ("format", "--cluster-id", cluster_id, "--standalone", "--config", tmp_path / "1")
+    assert "names other controllers" in check_dohle(*first, status=2).stderr
+    assert "--no-initial-controllers" in check_dohle("kafka-storage", *first).stderr
+    check_dohle("kafka-storage", "format", "--cluster-id", cluster_id, "--no-initial-controllers", "--config", tmp_path / "2")
+    address = f"127.0.0.1:{ports[1][0]}"
+    with nodes[1], nodes[2]:
+        until(lambda: run_dohle("cluster", "add-controller", 2, f"127.0.0.1:{ports[2][1]}", "-b", address).returncode == 0, "the second voter")
+        status = check_dohle("kafka-metadata-quorum", "--bootstrap-server", address, "describe", "--status").stdout
+    assert re.search(r'CurrentVoters: .*"id": 1.*"id": 2', status)
