@@ -117,6 +117,9 @@ enum cli_exit client_security_open_tls(struct cli *cli,
         values[TLS_CIPHER_SUITES] = VIEW_NULL;
     }
     struct tls_error error;
+    if (cli->command != NULL && cli->command->is_kafka_script && settings.ca_directory == NULL &&
+        !tls_settings_apply_java(&settings, arena, &error))
+        return report(cli, config, error.text);
     out->tls = tls_context_new(&settings, &error);
     return out->tls != NULL ? CLI_OK : report(cli, config, error.text);
 }

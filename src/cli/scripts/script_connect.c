@@ -2,9 +2,12 @@
 #include <ctype.h>
 #include <fnmatch.h>
 #include <stdlib.h>
+#include <unistd.h>
 
+#include "cli/client/client_security.h"
 #include "cli/scripts/script.h"
 #include "regex/regex.h"
+#include "security/java_options.h"
 
 #define TIMEOUT_MAX_S 3600
 #define AWAIT_POLL_MS 10
@@ -45,7 +48,8 @@ int script_become(struct script *script, const struct cli_command *command)
     return (int)cli_parse(cli, script->passed_count, script->passed);
 }
 
-/* The `dohle` commands accept these properties silently, but they matter to Kafka's scripts. */
+/* The `dohle` commands accept these properties and JVM options silently, but they matter to Kafka's
+ * scripts. */
 static void warn_about_ignored(struct script *script)
 {
     /* clang-format off */
@@ -58,7 +62,13 @@ static void warn_about_ignored(struct script *script)
         "ssl.protocol", "ssl.provider", "ssl.secure.random.implementation",
     };
     /* clang-format on */
-    const struct properties *given = &script->talk.config.given;
+    const struct client_config *config = &script->talk.config;
+    const struct properties *given = &config->given;
+    struct say_levels levels;
+    say_levels_init(&levels, SAY_WARN);
+    if (client_security_uses_tls(config) || client_security_uses_sasl(config))
+        java_options_check(&script->arena, &(struct say){.fd = STDERR_FILENO, .levels = &levels},
+                           SAY_WARN);
     for (uint32_t i = 0; i < given->count; i++) {
         const char *name = (const char *)given->items[i].name.data;
         for (size_t p = 0; p < ARRAY_SIZE(patterns); p++)

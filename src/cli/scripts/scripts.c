@@ -9,6 +9,7 @@
 #include "cli/scripts/script.h"
 #include "cli/stop.h"
 #include "cli/version.h"
+#include "security/java_options.h"
 #include "sys/platform/platform.h"
 
 static const struct script_command *const commands[] = {
@@ -46,6 +47,7 @@ int scripts_run(const struct script_command *command, struct cli *cli, int argc,
                             .terminal = isatty(STDOUT_FILENO) == 1};
     cli->command = &script.target;
     arena_init(&script.arena, cli->mem, 0);
+    java_options_export(&script.arena);
     int code = script_parse(&script, argc, argv);
     if (code == CLI_OK && script_has(&script, "help"))
         script_help(&script);
