@@ -412,6 +412,7 @@ static const struct script_option options[] = {
 
 const struct script_command script_acls = {
     .name = "kafka-acls",
+    .class_name = "AclCommand",
     .instead = "acl",
     .options = options,
     .error_prefix = "Error while executing ACL command: ",

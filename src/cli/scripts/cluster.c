@@ -113,6 +113,7 @@ static const struct script_option options[] = {
 
 const struct script_command script_cluster = {
     .name = "kafka-cluster",
+    .class_name = "ClusterTool",
     .instead = "cluster",
     .options = options,
     .subcommands = true,
@@ -121,6 +122,7 @@ const struct script_command script_cluster = {
 
 const struct script_command script_broker_api_versions = {
     .name = "kafka-broker-api-versions",
+    .class_name = "BrokerApiVersionsCommand",
     .instead = "cluster",
     .options = &options[ARRAY_SIZE(options) - 1],
     .run = run,

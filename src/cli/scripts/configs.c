@@ -434,6 +434,7 @@ static const struct script_option options[] = {
 
 const struct script_command script_configs = {
     .name = "kafka-configs",
+    .class_name = "ConfigCommand",
     .instead = "config",
     .options = options,
     .run = run,

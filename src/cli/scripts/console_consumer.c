@@ -203,6 +203,7 @@ static const struct script_option options[] = {
 
 const struct script_command script_console_consumer = {
     .name = "kafka-console-consumer",
+    .class_name = "ConsoleConsumer",
     .instead = "consume",
     .options = options,
     .run = run,

@@ -235,6 +235,7 @@ static const struct script_option options[] = {
 
 const struct script_command script_console_producer = {
     .name = "kafka-console-producer",
+    .class_name = "ConsoleProducer",
     .instead = "produce",
     .options = options,
     .run = run,

@@ -98,6 +98,8 @@ static int run(struct script *script)
     if (!script_excludes(script, "topic-partitions", "topic") ||
         !script_excludes(script, "topic-partitions", "partitions"))
         return CLI_USAGE;
+    if (script_has(script, "offsets")) cli_warn(script->cli, "--offsets has no effect");
+    if (script_has(script, "max-wait-ms")) cli_warn(script->cli, "--max-wait-ms has no effect");
     return script_connect(script, NULL, print_offsets);
 }
 
@@ -107,11 +109,14 @@ static const struct script_option options[] = {
     {"topic-partitions",        SCRIPT_VALUE, NULL, NULL},
     {"time",                    SCRIPT_VALUE, NULL, NULL},
     {"exclude-internal-topics", SCRIPT_FLAG,  NULL, NULL},
+    {"offsets",                 SCRIPT_VALUE, NULL, NULL}, /* Kafka 2 took these two, and ignored them. */
+    {"max-wait-ms",             SCRIPT_VALUE, NULL, NULL},
     {NULL,                      SCRIPT_FLAG,  NULL, NULL},
 };
 
 const struct script_command script_get_offsets = {
     .name = "kafka-get-offsets",
+    .class_name = "GetOffsetShell",
     .instead = "topic describe",
     .options = options,
     .run = run,

@@ -379,6 +379,7 @@ static const struct script_option options[] = {
 
 const struct script_command script_consumer_groups = {
     .name = "kafka-consumer-groups",
+    .class_name = "ConsumerGroupCommand",
     .instead = "group",
     .options = options,
     .error_prefix = "\nError: ",

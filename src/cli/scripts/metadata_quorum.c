@@ -215,6 +215,7 @@ static const struct script_option options[] = {
 
 const struct script_command script_metadata_quorum = {
     .name = "kafka-metadata-quorum",
+    .class_name = "MetadataQuorumCommand",
     .instead = "cluster",
     .options = options,
     .subcommands = true,

@@ -35,7 +35,8 @@ struct script;
 
 struct script_command {
     const char *name;
-    const char *instead;                 /* What `dohle help` calls the commands for this job. */
+    const char *class_name; /* For kafka-run-class, without its package. May be NULL. */
+    const char *instead;    /* What `dohle help` calls the commands for this job. */
     const struct script_option *options; /* Ends with NULL names. */
     bool subcommands;                    /* An action is a word, not an option. */
     bool own_options_only;               /* It lacks --bootstrap-server and --command-config. */

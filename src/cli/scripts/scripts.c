@@ -12,6 +12,9 @@
 #include "security/java_options.h"
 #include "sys/platform/platform.h"
 
+/* scripts_run() replaces it by the script of the class in its first argument. */
+static const struct script_command run_class = {.name = "kafka-run-class"};
+
 static const struct script_command *const commands[] = {
     &script_acls,
     &script_broker_api_versions,
@@ -23,6 +26,7 @@ static const struct script_command *const commands[] = {
     &script_cub,
     &script_get_offsets,
     &script_metadata_quorum,
+    &run_class,
     &script_storage,
     &script_topics,
 };
@@ -38,8 +42,48 @@ const struct script_command *scripts_find(const char *path)
     return NULL;
 }
 
+/* Kafka has moved its classes between packages below these two. */
+static const struct script_command *find_class(const char *name)
+{
+    struct view rest = view_of_string(name);
+    (void)sasl_skip(&rest, "org.apache.");
+    if (!sasl_skip(&rest, "kafka.tools.") && !sasl_skip(&rest, "kafka.admin.")) return NULL;
+    for (size_t i = 0; i < ARRAY_SIZE(commands); i++)
+        if (commands[i]->class_name != NULL &&
+            strcmp(commands[i]->class_name, strrchr(name, '.') + 1) == 0)
+            return commands[i];
+    return NULL;
+}
+
+static int refuse_class(struct cli *cli, const char *name)
+{
+    struct cli_command shown = {.name = run_class.name};
+    bool asks = name != NULL && strcmp(name, "--help") == 0;
+    cli->command = &shown;
+    if (asks)
+        out_format(&cli->out, "%s: runs the script of a class of Kafka, without Java.\n\n",
+                   run_class.name);
+    for (size_t i = 0; asks && i < ARRAY_SIZE(commands); i++)
+        if (commands[i]->class_name != NULL)
+            out_format(&cli->out, "  %-28s%s\n", commands[i]->name, commands[i]->class_name);
+    if (!asks) {
+        (void)cli_fail(cli, CLI_FAILED, "%s is not supported",
+                       name != NULL ? name : "a call without a class");
+        cli_hint(cli, "--help lists the classes that work without Java; to start a server, use "
+                      "kafka-server-start or `dohle start`");
+    }
+    int code = asks && cli_flush(cli) == CLI_OK ? CLI_OK : CLI_FAILED;
+    cli->command = NULL;
+    return code;
+}
+
 int scripts_run(const struct script_command *command, struct cli *cli, int argc, char **argv)
 {
+    if (command == &run_class) {
+        command = argc > 0 ? find_class(argv[0]) : NULL;
+        if (command == NULL) return refuse_class(cli, argv[0]);
+        argc--, argv++;
+    }
     struct script script = {.command = command,
                             .cli = cli,
                             .out = &cli->out,

@@ -120,6 +120,7 @@ static const struct script_option options[] = {
 
 const struct script_command script_storage = {
     .name = "kafka-storage",
+    .class_name = "StorageTool",
     .instead = "format",
     .options = options,
     .subcommands = true,

@@ -255,6 +255,7 @@ static const struct script_option options[] = {
 
 const struct script_command script_topics = {
     .name = "kafka-topics",
+    .class_name = "TopicCommand",
     .instead = "topic",
     .options = options,
     .error_prefix = "Error while executing topic command : ",

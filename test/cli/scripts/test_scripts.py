@@ -302,3 +302,15 @@ def test_a_cluster_grows_from_a_standalone_controller(tmp_path):
         until(lambda: run_dohle("cluster", "add-controller", 2, f"127.0.0.1:{ports[2][1]}", "-b", address).returncode == 0, "the second voter")
         status = check_dohle("kafka-metadata-quorum", "--bootstrap-server", address, "describe", "--status").stdout
     assert re.search(r'CurrentVoters: .*"id": 1.*"id": 2', status)
+
+
+def test_run_class_runs_the_script_of_a_class(script, node):
+    script("console-producer --topic counted", "one\ntwo\n")
+    for name in "kafka.tools.GetOffsetShell", CLASSES["get-offsets"]:
+        done = check_dohle("kafka-run-class.sh", name, "--broker-list", node.address, "--topic", "counted", "--time", -1, "--offsets", 1)
+        assert done.stdout == "counted:0:2\n" and "--offsets has no effect" in done.stderr
+    for name, class_name in CLASSES.items():
+        assert check_dohle("kafka-run-class", class_name, "--help").stdout.startswith(f"kafka-{name}: ")
+    for words in (), ("kafka.Kafka",), ("my.own.TopicCommand",):
+        assert "--help lists the classes" in check_dohle("kafka-run-class", *words, status=1).stderr
+    assert "GetOffsetShell" in check_dohle("kafka-run-class", "--help").stdout
