@@ -16,6 +16,10 @@ int explain_member_text(struct shard *shard, struct view rest, struct out *out);
 int explain_broker_json(struct shard *shard, struct view rest, struct out *out);
 int explain_broker_text(struct shard *shard, struct view rest, struct out *out);
 
+/* "": HOST:PORT of the broker listener that suits a client on this machine. On the first shard's
+ * thread. 200; 404: the node is no broker; 503: it does not listen yet. */
+int explain_address(struct shard *shard, struct view rest, struct out *out);
+
 /* "PRINCIPAL/OPERATION/RESOURCE/ADDRESS", each percent-encoded: the authorizer's decision and the
  * ACL behind it. On the shard's thread. 200, also if denied; 400. */
 int explain_access_json(struct shard *shard, struct view rest, struct out *out);

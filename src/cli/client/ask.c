@@ -34,6 +34,13 @@ static const char *default_directory(char path[static PATH_MAX])
                                                                                 : ASK_DATA_DIR;
 }
 
+bool ask_default(struct ask_target *out)
+{
+    char path[PATH_MAX];
+    *out = (struct ask_target){.size = 0};
+    return target_socket(default_directory(path), out);
+}
+
 enum cli_exit ask_where(struct cli *cli, struct ask_target *out)
 {
     const char *http = cli_value(cli, "http"), *data = cli_value(cli, "data");

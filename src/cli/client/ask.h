@@ -22,6 +22,9 @@ struct ask_target {
 /* Where these options point. CLI_USAGE: they make no sense, said. */
 MUST_USE enum cli_exit ask_where(struct cli *cli, struct ask_target *out);
 
+/* The socket that is used without these options. False: its path is too long. */
+MUST_USE bool ask_default(struct ask_target *out);
+
 /* GET the path (no longer than ASK_PATH_BYTES); the body is appended. The HTTP status; -errno:
  * nobody answers; -ETIMEDOUT: not within ASK_LIMIT_S; -EPROTO: what answers is no HTTP. */
 #define ASK_LIMIT_S    5

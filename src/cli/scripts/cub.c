@@ -40,13 +40,13 @@ static int run(struct script *script)
 }
 
 static const struct script_option options[] = {
-    {"kafka-ready",                  SCRIPT_ACTION,  NULL, NULL              },
-    {"bootstrap_broker_list,b",      SCRIPT_VALUE,   NULL, "--bootstrap="    },
-    {"config,c",                     SCRIPT_VALUE,   NULL, "--client-config="},
-    {"security_protocol,s",          SCRIPT_VALUE,   NULL, NULL              },
-    {"zookeeper_connect,z,zk-ready", SCRIPT_REFUSED, NULL,
-     "there is no ZooKeeper; use `cub kafka-ready -b HOST:PORT`"             },
-    {NULL,                           SCRIPT_FLAG,    NULL, NULL              },
+    {"kafka-ready",             SCRIPT_ACTION,  NULL, NULL                                                       },
+    {"bootstrap_broker_list,b", SCRIPT_VALUE,   NULL, "--bootstrap="                                             },
+    {"config,c",                SCRIPT_VALUE,   NULL, "--client-config="                                         },
+    {"security_protocol,s",     SCRIPT_VALUE,   NULL, NULL                                                       },
+    {"zookeeper_connect,z",     SCRIPT_VALUE,   NULL, NULL                                                       },
+    {"zk-ready",                SCRIPT_REFUSED, NULL, "there is no ZooKeeper; use `cub kafka-ready -b HOST:PORT`"},
+    {NULL,                      SCRIPT_FLAG,    NULL, NULL                                                       },
 };
 
 const struct script_command script_cub = {

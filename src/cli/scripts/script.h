@@ -168,6 +168,10 @@ MUST_USE bool script_select(struct script *script,
                             bool internal,
                             struct script_topics *out);
 
+/* If an option names ZooKeeper, passes the address of the node that runs here instead
+ * (script_zookeeper.c). */
+MUST_USE int script_replace_zookeeper(struct script *script);
+
 /* ---- text (script_text.c) -------------------------------------------------------------------- */
 
 void *script_list(struct script *script, size_t count, size_t item_bytes);

@@ -13,12 +13,11 @@ static const struct script_option general_options[] = {
 };
 
 static const struct script_option connection_options[] = {
-    {"bootstrap-server,broker-list",    SCRIPT_VALUE,   NULL, "--bootstrap="      },
-    {"command-config",                  SCRIPT_VALUE,   NULL, "--client-config="  },
-    {"bootstrap-controller",            SCRIPT_REFUSED, NULL, SCRIPT_BROKER_ADVICE},
-    {"zookeeper,authorizer-properties", SCRIPT_REFUSED, NULL,
-     "there is no ZooKeeper; give a broker's address with --bootstrap-server"     },
-    {NULL,                              SCRIPT_FLAG,    NULL, NULL                },
+    {"bootstrap-server,broker-list", SCRIPT_VALUE,   NULL, "--bootstrap="      },
+    {"command-config",               SCRIPT_VALUE,   NULL, "--client-config="  },
+    {"bootstrap-controller",         SCRIPT_REFUSED, NULL, SCRIPT_BROKER_ADVICE},
+    {"zookeeper",                    SCRIPT_VALUE,   NULL, NULL                },
+    {NULL,                           SCRIPT_FLAG,    NULL, NULL                },
 };
 
 /* Walks the script's own options, and then those that it shares. Begin with NULL. */

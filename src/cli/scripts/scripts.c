@@ -98,7 +98,7 @@ int scripts_run(const struct script_command *command, struct cli *cli, int argc,
     else if (code == CLI_OK && script_has(&script, "version"))
         out_format(script.out, "%s (Dohle %s)\n", DOHLE_KAFKA_VERSION, DOHLE_VERSION);
     else if (code == CLI_OK)
-        code = command->run(&script);
+        code = script_replace_zookeeper(&script) == CLI_OK ? command->run(&script) : CLI_FAILED;
     /* A JVM survives a closed pipe, and callers with `set -o pipefail` rely on that. */
     cli_stop_catch();
     if (cli_flush(cli) != CLI_OK && cli_stop_signal != SIGPIPE) code = CLI_FAILED;

@@ -310,8 +310,9 @@ static enum cli_exit open_node(struct start *start)
     return prepare_apply(start);
 }
 
-/* Pages that a shard writes; `dohle explain` asks for them. */
+/* Pages that a shard writes; `dohle explain` and Kafka's scripts ask for them. */
 static const struct console_page pages[] = {
+    {"/address",                 "text/plain; charset=utf-8",       explain_address       },
     {"/explain/access/",         "application/json; charset=utf-8", explain_access_json   },
     {"/explain/text/access/",    "text/plain; charset=utf-8",       explain_access_text   },
     {"/explain/broker/",         "application/json; charset=utf-8", explain_broker_json   },

@@ -314,3 +314,29 @@ def test_run_class_runs_the_script_of_a_class(script, node):
     for words in (), ("kafka.Kafka",), ("my.own.TopicCommand",):
         assert "--help lists the classes" in check_dohle("kafka-run-class", *words, status=1).stderr
     assert "GetOffsetShell" in check_dohle("kafka-run-class", "--help").stdout
+
+
+def test_zookeeper_stands_for_the_node_beside_the_script(tmp_path):
+    """As in the image, where the inter-broker listener is often not the first, and the others advertise the host's ports."""
+    (tmp_path / "opt/kafka").mkdir(parents=True)
+    inside, at = free_port(), ("--zookeeper", "zookeeper:2181/kafka")
+    beside = {"env": os.environ | {"DOHLE_CONTAINER_ROOT": str(tmp_path), "DOHLE_BOOTSTRAP": Node().address}, "cwd": tmp_path}
+    node = Node(SETTINGS)
+    node.settings |= {"listeners": f"OUTSIDE://{node.address},INSIDE://127.0.0.1:{inside}", "inter.broker.listener.name": "INSIDE",
+                      "listener.security.protocol.map": "OUTSIDE:PLAINTEXT,INSIDE:PLAINTEXT,CONTROLLER:PLAINTEXT"}
+    (tmp_path / "opt/kafka/dohle-data").symlink_to(node.directory)
+    with node:
+        assert f"127.0.0.1:{inside}" in check_dohle("kafka-topics", *at, "--create", "--topic", "old", **beside).stderr
+        check_dohle("cub", "kafka-ready", "-z", at[1], 1, 30, **beside)
+        check_dohle("kafka-configs", *at, "--alter", "--user", "bob", "--add-config", "SCRAM-SHA-256=[password=a],SCRAM-SHA-512=[password=b]", **beside)
+        check_dohle("kafka-acls", "--authorizer-properties", f"zookeeper.connect={at[1]}", "--add", "--allow-principal", "User:bob", "--topic", "old", **beside)
+        direct = ("--bootstrap-server", node.address)
+        assert "User:bob" in check_dohle("kafka-acls", *direct, "--list").stdout
+        assert check_dohle("kafka-configs", *direct, "--describe", "--user", "bob").stdout.count("SCRAM-SHA") == 2
+        assert check_dohle("kafka-topics", *direct, "--list").stdout == "old\n"
+        check_dohle("kafka-topics", *at, "--delete", "--topic", "old", **beside)
+    assert "replace --zookeeper with --bootstrap-server" in check_dohle("kafka-topics", *at, "--list", status=1, **beside).stderr
+
+
+def test_zookeeper_stands_for_the_server_of_dohle_run():
+    assert check_dohle("run", "--port", 0, "--secure", "--topic", "t:1", "--", "kafka-topics", "--zookeeper", "localhost:2181", "--list").stdout == "t\n"
