@@ -408,7 +408,6 @@ static const struct script_option options[] = {
     {"force",                 SCRIPT_FLAG,    NULL,         NULL                                          },
     {"authorizer-properties", SCRIPT_VALUES,  NULL,         NULL                                          },
     {"authorizer",            SCRIPT_REFUSED, NULL,         "remove it; the node's own authorizer is used"},
-    {"bootstrap-controller",  SCRIPT_REFUSED, NULL,         SCRIPT_BROKER_ADVICE                          },
     {NULL,                    SCRIPT_FLAG,    NULL,         NULL                                          },
 };
 

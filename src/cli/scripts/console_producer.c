@@ -54,6 +54,13 @@ static bool add_headers(struct console_producer *p, struct view rest)
         struct view pair = take_until(&rest, p->headers_separator), name;
         if (pair.null) pair = rest, rest = VIEW_EMPTY;
         if (!take_field(p, &pair, p->header_key_separator, &name)) return false;
+        if (view_equal(name.null ? pair : name, p->null_marker)) {
+            (void)cli_fail(p->script->cli, CLI_FAILED,
+                           "line %" PRIu64
+                           " has the null marker as a header's key; give the header a key",
+                           p->produce.line_number);
+            return false;
+        }
         struct record_header header = {name.null ? pair : name,
                                        name.null ? VIEW_NULL : unless_marker(p, pair)};
         if (produce_add_header(&p->produce, header)) continue;
@@ -142,7 +149,10 @@ static bool read_format(struct script *script, struct console_producer *p)
     if (!script_properties(script, "reader-config", "reader-property", &all)) return false;
     script_warn_about_unknown(
         script, &all,
-        "parse.key,key.separator,parse.headers,headers.delimiter,headers.separator,headers.key.separator,ignore.error,null.marker");
+        "parse.key,key.separator,parse.headers,headers.delimiter,headers.separator,headers.key.separator,ignore.error,null.marker,topic");
+    script_pass(
+        script, "--topic=%s",
+        script_string(script, script_property(&all, "topic", script_value(script, "topic"))));
     p->parse_key = script_property_is_true(&all, "parse.key", false);
     p->parse_headers = script_property_is_true(&all, "parse.headers", false);
     p->ignore_error = script_property_is_true(&all, "ignore.error", false);
@@ -203,7 +213,6 @@ static int run(struct script *script)
         return CLI_USAGE;
     if (codec != NULL) script_pass(script, "--compression=%s", *codec != '\0' ? codec : "gzip");
     script_pass(script, "--create");
-    script_pass(script, "--topic=%s", script_value(script, "topic"));
     if (read_properties(script, &p, &timeout_ms) != CLI_OK) return CLI_USAGE;
     /* Kafka's producer needs neither a broker nor the topic before the first record. */
     if (is_input_empty()) return CLI_OK;
@@ -229,6 +238,9 @@ static const struct script_option options[] = {
     {"retry-backoff-ms",                   SCRIPT_VALUE,    NULL, "--set=retry.backoff.ms="                       },
     {"request-timeout-ms",                 SCRIPT_VALUE,    NULL, "--set=request.timeout.ms="                     },
     {"max-block-ms",                       SCRIPT_VALUE,    NULL, NULL                                            },
+    {"max-memory-bytes",                   SCRIPT_VALUE,    NULL, "--set=buffer.memory="                          },
+    {"metadata-expiry-ms",                 SCRIPT_VALUE,    NULL, "--set=metadata.max.age.ms="                    },
+    {"socket-buffer-size",                 SCRIPT_VALUE,    NULL, "--set=send.buffer.bytes="                      },
     {"line-reader",                        SCRIPT_REFUSED,  NULL, "`dohle produce` reads JSON and applies schemas"},
     {NULL,                                 SCRIPT_FLAG,     NULL, NULL                                            },
 };

@@ -155,6 +155,10 @@ static bool is_inactive(struct talk *talk, const char *name)
 /* `dohle group` also changes share groups. */
 static bool open_offsets(struct talk *talk, const char *name, struct group_offsets *out)
 {
+    if (*name == '\0') {
+        talk_report(talk, TALK_ERROR, "--group is empty; give a group's name");
+        return false;
+    }
     if (!group_offsets_open(talk, name, out)) return false;
     if (out->share)
         talk_report(talk, TALK_ERROR,
@@ -174,8 +178,7 @@ static int select_partitions(struct script *script,
     int code = (int)group_reset_select(&script->talk, group, rows);
     for (int at = 0; code == CLI_OK && (text = script_next(script, "topic", &at)) != NULL;)
         code = offsets_add_selection(&script->talk, &named, text);
-    if (code != CLI_OK || named.count <= rows->count || script_has(script, "to-current"))
-        return code;
+    if (code != CLI_OK || named.count <= rows->count) return code;
     talk_report(&script->talk, TALK_ERROR, "--topic names a partition twice; name it only once");
     return CLI_FAILED;
 }
@@ -202,6 +205,9 @@ static int reset_groups(struct script *script, struct selection groups)
 {
     struct group_reset reset;
     int code = (int)group_reset_read(script->cli, &reset);
+    if (code == CLI_OK && script_has(script, "by-duration") && reset.number <= 0)
+        code = cli_fail(script->cli, CLI_USAGE,
+                        "--by-duration reaches back before 1970; use --to-earliest");
     for (size_t i = 0; code == CLI_OK && i < groups.count; i++)
         code = plan_reset(script, &groups.items[i], reset);
     if (code != CLI_OK) return code;
@@ -294,6 +300,14 @@ static bool check_filter(struct script *script, const char *option, const char *
     return true;
 }
 
+/* With seconds and milliseconds, and perhaps a zone. */
+static bool is_kafka_time(const char *text)
+{
+    const char *fraction = strchr(text, '.');
+    return fnmatch("[0-9]*-*-*T*:*:[0-5][0-9].[0-9]*", text, 0) == 0 &&
+           strspn(fraction + 1, "0123456789") <= 3 && strchr(fraction, 'z') == NULL;
+}
+
 /* `dohle group` takes more forms of a time than Kafka's script, and no negative offset. */
 static bool check_offset_options(struct script *script)
 {
@@ -304,13 +318,15 @@ static bool check_offset_options(struct script *script)
                        "--delete-offsets takes one --group; run the script once for each group");
         return false;
     }
-    if (time != NULL && fnmatch("[0-9]*-*-*T*:*:*.[0-9]*", time, 0) != 0) {
+    if (time != NULL && !is_kafka_time(time)) {
         (void)cli_fail(script->cli, CLI_USAGE,
                        "--to-datetime takes a time such as 2026-11-30T10:00:00.000, not \"%s\"",
                        time);
         return false;
     }
-    if (!script_integer(script, "to-offset", (struct cli_range){INT64_MIN, INT64_MAX}, &offset))
+    struct cli_range any = {INT64_MIN, INT64_MAX};
+    if (!script_integer(script, "shift-by", any, &offset) ||
+        !script_integer(script, "to-offset", any, &offset))
         return false;
     if (script_has(script, "to-offset"))
         script_pass(script, "--to-offset=%lld", (long long)MAX(offset, 0));

@@ -40,8 +40,9 @@ static struct view plan_text(struct script *script)
     static struct view text = {.null = true};
     size_t room_bytes = 0;
     if (!text.null) return text;
-    struct view read =
-        cli_read_file(script->cli, script_value(script, "from-file"), PLAN_FILE_BYTES, &room_bytes);
+    const char *path = script_value(script, "from-file"); /* "-" is not standard input. */
+    struct view read = cli_read_file(script->cli, strcmp(path, "-") == 0 ? "./-" : path,
+                                     PLAN_FILE_BYTES, &room_bytes);
     if (read.null) return read;
     text = view_of_string(script_string(script, read));
     if (room_bytes > 0) mem_put(script->cli->mem, (void *)(uintptr_t)read.data, room_bytes);

@@ -29,8 +29,6 @@ struct script_option {
     const char *passed_as;
 };
 
-#define SCRIPT_BROKER_ADVICE "give a broker's address with --bootstrap-server"
-
 struct script;
 
 struct script_command {

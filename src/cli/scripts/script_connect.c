@@ -1,5 +1,4 @@
 /* script_connect.c - a script's way to the `dohle` commands and the admin client. See script.h. */
-#include <ctype.h>
 #include <fnmatch.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -8,6 +7,7 @@
 #include "cli/scripts/script.h"
 #include "regex/regex.h"
 #include "security/java_options.h"
+#include "sys/host_port.h"
 
 #define TIMEOUT_MAX_S 3600
 #define AWAIT_POLL_MS 10
@@ -101,6 +101,15 @@ static void report_on_both(struct talk *talk, enum talk_message kind, const char
     script->report(talk, kind, text);
 }
 
+static bool has_port(struct view address)
+{
+    uint32_t at = address.size;
+    while (at > 0 && address.data[at - 1] != ':')
+        at--;
+    return at > 0 && !sasl_contains(address, " ") &&
+           host_port_number(view_of(address.data + at, address.size - at)) > 0;
+}
+
 /* Kafka's scripts have no default for the host or the port, and neither has a destructive command
  * here. */
 static int check_address(struct script *script)
@@ -114,14 +123,10 @@ static int check_address(struct script *script)
         client_config_get(&script->talk.config, "metadata.broker.list") == NULL)
         return cli_fail(script->cli, CLI_USAGE, "--bootstrap-server is required with --%s",
                         script->action);
-    while (config_list_next(&rest, &address)) {
-        uint32_t end = address.size;
-        while (end > 0 && isdigit(address.data[end - 1]))
-            end--;
-        if (address.size > 0 && (end == 0 || end == address.size || address.data[end - 1] != ':'))
+    while (config_list_next(&rest, &address))
+        if (!has_port(address))
             return cli_fail(script->cli, CLI_USAGE,
-                            "--bootstrap-server takes HOST:PORT, not \"%.*s\"", SASL_ARG(address));
-    }
+                            "--bootstrap-server takes HOST:PORT,HOST:PORT, not \"%s\"", given);
     return CLI_OK;
 }
 
@@ -187,6 +192,8 @@ static bool is_as_in_java(struct script *script, const char *regex)
             advice = "list the characters in one pair of brackets, such as [a-z0-9]";
         } else if (*at == '[' || (*at == ']' && depth > 0)) {
             depth = *at == '[';
+        } else if (strncmp(at, "(?P", 3) == 0) {
+            advice = "write the group without a name";
         } else if (*at == '{' && depth == 0) {
             size_t digits = strspn(at + 1, "0123456789");
             if (digits == 0 || at[1 + strspn(at + 1, "0123456789,")] != '}')

@@ -13,11 +13,12 @@ static const struct script_option general_options[] = {
 };
 
 static const struct script_option connection_options[] = {
-    {"bootstrap-server,broker-list", SCRIPT_VALUE,   NULL, "--bootstrap="      },
-    {"command-config",               SCRIPT_VALUE,   NULL, "--client-config="  },
-    {"bootstrap-controller",         SCRIPT_REFUSED, NULL, SCRIPT_BROKER_ADVICE},
-    {"zookeeper",                    SCRIPT_VALUE,   NULL, NULL                },
-    {NULL,                           SCRIPT_FLAG,    NULL, NULL                },
+    {"bootstrap-server,broker-list", SCRIPT_VALUE,   NULL, "--bootstrap="    },
+    {"command-config",               SCRIPT_VALUE,   NULL, "--client-config="},
+    {"bootstrap-controller",         SCRIPT_REFUSED, NULL,
+     "give a broker's address with --bootstrap-server"                       },
+    {"zookeeper",                    SCRIPT_VALUE,   NULL, NULL              },
+    {NULL,                           SCRIPT_FLAG,    NULL, NULL              },
 };
 
 /* Walks the script's own options, and then those that it shares. Begin with NULL. */
@@ -55,15 +56,8 @@ static struct view complete(const struct script_option *option, const char *pref
     return VIEW_NULL;
 }
 
-static bool is_shared(const struct script_option *option)
-{
-    for (size_t i = 0; i < ARRAY_SIZE(connection_options); i++)
-        if (option == &connection_options[i]) return true;
-    return false;
-}
-
-/* Sets `*spelling` to the full name. A refused option makes an abbreviation ambiguous only for a
- * destructive command, so that --partition still creates a topic. NULL: none, or several. */
+/* Sets `*spelling` to the full name. A refused option makes no abbreviation ambiguous. NULL: none,
+ * or several. */
 static const struct script_option *find(struct script *script,
                                         const char *name,
                                         const char **spelling)
@@ -74,15 +68,13 @@ static const struct script_option *find(struct script *script,
     while ((option = next_option(script, option)) != NULL) {
         if (config_list_has(view_of_string(option->names), view_of_string(name))) return option;
         if (*name == '\0' || is_word(script, option) || complete(option, name).null) continue;
-        if (option->kind != SCRIPT_REFUSED)
-            found = option, count++;
-        else if (refused == NULL)
-            refused = option;
+        *(option->kind == SCRIPT_REFUSED ? &refused : &found) = option;
+        count += option->kind != SCRIPT_REFUSED;
     }
     if (count != 1) return count == 0 ? refused : NULL;
     *spelling = script_string(script, complete(found, name));
-    if (refused != NULL && !is_shared(refused))
-        script->outdated = script_format(script, "--%s is ambiguous; write --%s", name, *spelling);
+    script->outdated =
+        script_format(script, "--%s is an abbreviation; write --%s", name, *spelling);
     return found;
 }
 
@@ -302,7 +294,8 @@ bool script_integer(struct script *script, const char *name, struct cli_range ra
 {
     const char *text = script_value(script, name);
     if (text == NULL ||
-        (config_parse_int64(view_of_string(text), out) && *out >= range.min && *out <= range.max))
+        (strchr(text, ' ') == NULL && config_parse_int64(view_of_string(text), out) &&
+         *out >= range.min && *out <= range.max))
         return true;
     (void)cli_fail(script->cli, CLI_USAGE, "--%s takes a number from %lld to %lld, not \"%s\"",
                    name, range.min, range.max, text);
