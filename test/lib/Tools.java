@@ -4,8 +4,10 @@ import java.io.ByteArrayOutputStream;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Base64;
+import java.util.List;
 import java.util.concurrent.FutureTask;
 
 import org.apache.kafka.common.utils.internals.Exit;
@@ -14,7 +16,7 @@ import org.apache.kafka.common.utils.internals.Exit;
  * Runs Apache Kafka's tools one after the other in one JVM: a line "class TAB argument TAB ..." in, its exit code and output (base64) out.
  * After "& TAB", the class runs in the background, and the exit code is 0.
  * After "< TAB input (base64) TAB", it reads that input, and its standard error is left out of the output unless it fails.
- * "<<" is like "<", but always leaves standard error out.
+ * "<<" is like "<", but always leaves standard error out, and then runs the tool's shutdown hooks, which close its clients.
  */
 public class Tools {
     /** What ends a tool that wants to exit. Some catch it and exit once more: the first code is the tool's. */
@@ -61,7 +63,12 @@ public class Tools {
                 System.setErr(new PrintStream(errors, true));
                 words = Arrays.copyOfRange(words, 2, words.length);
             }
+            List<Runnable> hooks = new ArrayList<>();
+            if (!withErrors)
+                Exit.setShutdownHookAdder((name, hook) -> hooks.add(hook));
             int code = run(words);
+            Exit.resetShutdownHookAdder();
+            hooks.forEach(Runnable::run);
             System.out.flush();
             if (code != 0 && withErrors)
                 errors.writeTo(said);

@@ -9,6 +9,7 @@ from pathlib import Path
 import kafka
 from dohle import DOHLE, check_dohle, until
 from nodes import Cluster
+from server_state import state_of
 
 TOOLS = "org.apache.kafka.tools."
 CLASSES = {"topics": TOOLS + "TopicCommand", "configs": TOOLS + "ConfigCommand", "acls": TOOLS + "AclCommand", "cluster": TOOLS + "ClusterTool",
@@ -18,6 +19,7 @@ CLASSES = {"topics": TOOLS + "TopicCommand", "configs": TOOLS + "ConfigCommand",
            "storage": "kafka.tools.StorageTool"}
 SETTINGS = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
             "offsets.topic.num.partitions": 1, "group.initial.rebalance.delay.ms": 0}
+REFUSED_INPUT = "a:1\tkey\tvalue\n"
 KAFKA_NAME, DOHLE_NAME = "side1", "side2"
 # The lines of Kafka's output that the scripts leave out.
 NOTICES = re.compile(r"^(WARNING: Due to limitations in metric names|(Warning:|Option) --\S+ is deprecated).*\n", re.M)
@@ -41,7 +43,37 @@ def rows():
         yield command.strip(), shlex.split(command), "".join(shlex.split(data)).encode().decode("unicode_escape").encode(), rules.split()
 
 
+def refused_lines():
+    return [line for line in Path(__file__).with_name("refused.txt").read_text().splitlines() if line and not line.startswith("#")]
+
+
+def fill(server):
+    """Gives it what the lines of refused.txt would change."""
+    for line in ("topics --create --topic plain --partitions 2 --config retention.ms=600000000", "topics --create --topic other",
+                 "console-producer --topic plain --property parse.key=true", "acls --add --allow-principal User:a --operation DescribeConfigs --topic plain",
+                 "consumer-groups --reset-offsets --group g --group h --topic plain --to-latest --execute",
+                 "configs --alter --user a --add-config SCRAM-SHA-256=[password=a]"):
+        check_dohle(*f"kafka-{line} --bootstrap-server {server.address}".split(), input="a\t1\nb\t2\nc\t3\nd\t4\n" * 2)
+
+
+def lines_that_kafka_accepts(kind, folder):
+    """Those of refused.txt with which Kafka's tools change a server of this kind after all."""
+    found = []
+    write_files(folder)
+    with Cluster(combined=[kind], settings=SETTINGS) as cluster, contextlib.closing(kafka.Tools()) as tools:
+        node = cluster.start()[1]
+        fill(node)
+        for line in refused_lines():
+            before = state_of(node)
+            name, *words = shlex.split(line.replace("FILES", str(folder)))
+            tools.run(CLASSES[name], "--bootstrap-server", node.address, *words, data=REFUSED_INPUT.encode(), seconds=120)
+            found += [line] * (state_of(node) != before)
+    return found
+
+
 def write_files(folder):
+    (folder / "heading.csv").write_text("topic,partition,offset\nplain,0,1\n")
+    (folder / "group.properties").write_text("group.id=g\n")
     (folder / "offsets.csv").write_text("plain,0,1\n")
     (folder / "topic.properties").write_text("max.message.bytes = 500000\n")
     (folder / "client.properties").write_text("security.protocol=PLAINTEXT\nrequest.timeout.ms=20000\n")

@@ -10,12 +10,16 @@ import socketserver
 import subprocess
 import threading
 import time
+import unittest.mock
 from pathlib import Path
 
+import certificates
 import pytest
-from comparison import CLASSES, SETTINGS
+import services
+from comparison import CLASSES, REFUSED_INPUT, SETTINGS, fill, refused_lines, write_files
 from dohle import DOHLE, Node, check_dohle, free_port, run_dohle, until
 from nodes import Cluster
+from server_state import state_of
 
 
 @pytest.fixture(scope="module")
@@ -340,3 +344,74 @@ def test_zookeeper_stands_for_the_node_beside_the_script(tmp_path):
 
 def test_zookeeper_stands_for_the_server_of_dohle_run():
     assert check_dohle("run", "--port", 0, "--secure", "--topic", "t:1", "--", "kafka-topics", "--zookeeper", "localhost:2181", "--list").stdout == "t\n"
+
+
+@pytest.fixture(scope="module")
+def precious():
+    with Node(SETTINGS) as started:
+        fill(started)
+        yield started
+
+
+@pytest.mark.parametrize("line", refused_lines())
+def test_a_line_that_kafka_refuses_changes_nothing(precious, tmp_path, line):
+    write_files(tmp_path)
+    before = state_of(precious)
+    name, *words = shlex.split(line.replace("FILES", str(tmp_path)))
+    done = run_dohle(f"kafka-{name}", "--bootstrap-server", precious.address, *words, input=REFUSED_INPUT)
+    assert state_of(precious) == before
+    assert done.stderr and (done.returncode == 1 or "Error" in done.stdout or "--" in words), done
+
+
+def test_a_destructive_line_needs_a_whole_address(precious):
+    delete = ("kafka-topics", "--delete", "--topic", "plain")
+    for words in ("--broker-list", precious.address), ("--bootstrap-server", precious.port), ("--bootstrap-server", f"{precious.address},"):
+        assert "--bootstrap-server" in check_dohle(*delete, *words, status=1).stderr
+        assert "plain" in check_dohle("kafka-topics", "--list", *words).stdout
+
+
+def test_a_destructive_line_has_no_default_address():
+    """It runs without a network, because a developer's own server may have the default port."""
+    if subprocess.run(["unshare", "-rn", "true"], check=False).returncode != 0:
+        pytest.skip("needs a network namespace")
+    unset = {name: value for name, value in os.environ.items() if not name.startswith("DOHLE_")}
+    done = subprocess.run(["unshare", "-rn", DOHLE, "kafka-topics", "--delete", "--topic", "a"], env=unset, capture_output=True, text=True, check=False)
+    assert done.returncode == 1 and "--bootstrap-server is required" in done.stderr
+
+
+def test_offsets_of_several_groups_come_back_from_their_export(script, tmp_path):
+    script("console-producer --topic saved", "one\ntwo\n")
+    reset = "consumer-groups --reset-offsets --group saved-1 --group saved-2"
+    script(f"{reset} --topic saved --to-offset 1 --to-offset 2 --execute")
+    (tmp_path / "saved.csv").write_text(script(f"{reset} --all-topics --to-current --export --dry-run").stdout)
+    script(f"{reset} --all-topics --to-offset -1 --execute")
+    assert committed(script, "saved-1") == committed(script, "saved-2") == {0: 0}
+    script(f"{reset} --from-file {tmp_path}/saved.csv --execute")
+    assert committed(script, "saved-1") == committed(script, "saved-2") == {0: 1}
+
+
+def test_kafka_opts_names_the_trust_store(tmp_path):
+    authority = certificates.Authority(tmp_path)
+    secured = Node(authority.issue("/CN=broker").keystore() | authority.truststore())
+    secured.settings |= {"listeners": f"SSL://{secured.address}", "inter.broker.listener.name": "SSL"}
+    (tmp_path / "client").write_text("security.protocol=SSL\ndefault.api.timeout.ms=5000\n")
+    options = f"-Djavax.net.ssl.trustStore={authority.certificate} -Djavax.net.ssl.trustStoreType=PEM -Djdk.tls.client.protocols=TLSv1.2"
+    at, env = ("--bootstrap-server", secured.address, "--command-config", tmp_path / "client"), os.environ | {"KAFKA_OPTS": options}
+    with secured:
+        check_dohle("kafka-topics", *at, "--list", status=1)
+        assert "jdk.tls.client.protocols is not supported" in check_dohle("kafka-console-producer", *at, "--topic", "t", input="x\n", env=env).stderr
+        assert check_dohle("kafka-topics", *at, "--list", env=env).stdout == "t\n"
+
+
+def test_kafka_opts_names_the_files_for_kerberos(tmp_path):
+    with unittest.mock.patch.dict(os.environ), services.kdc(tmp_path) as keytab:
+        login = f'com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true keyTab="{keytab}" principal="{{}}@{services.REALM}";'
+        secured = Node({"sasl.enabled.mechanisms": "GSSAPI", "sasl.kerberos.service.name": "kafka", "inter.broker.listener.name": "SASL_PLAINTEXT",
+                        "listener.name.sasl_plaintext.gssapi.sasl.jaas.config": login.format("kafka/localhost")})
+        secured.settings |= {"listeners": f"SASL_PLAINTEXT://{secured.address}", "advertised.listeners": f"SASL_PLAINTEXT://localhost:{secured.port}"}
+        (tmp_path / "jaas").write_text(f"KafkaClient {{ {login.format('alice')} }};")
+        (tmp_path / "client").write_text("security.protocol=SASL_PLAINTEXT\nsasl.kerberos.service.name=kafka\ndefault.api.timeout.ms=10000\n")
+        options = f"-Djava.security.auth.login.config={tmp_path}/jaas -Djava.security.krb5.conf={os.environ['KRB5_CONFIG']}"
+        with secured:
+            check_dohle("kafka-topics", "--bootstrap-server", f"localhost:{secured.port}", "--command-config", tmp_path / "client", "--list",
+                        env=os.environ | {"KAFKA_OPTS": options, "KRB5_CONFIG": os.devnull})
