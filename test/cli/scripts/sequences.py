@@ -92,6 +92,12 @@ def with_a_slip(draw, script, options):
     return [*options[:at], *draw(st.sampled_from(replacements)), *options[at + 1:]]
 
 
+def comparable(text):
+    """Without the order of Kafka's hash tables, and without the number of commits, which depends on timing."""
+    text = re.sub(r"(?<=consumer groups \().*(?=\) was)", lambda names: ", ".join(sorted(names[0].split(", "))), text)
+    return normalized(re.sub(r"(?<=^__consumer_offsets:0:)\d+", "N", text, flags=re.M), [], "", ["ids", "items", "lines"])
+
+
 class User(RuleBasedStateMachine):
     tools = counts = None  # For all sequences.
 
@@ -149,7 +155,7 @@ class User(RuleBasedStateMachine):
         failed = code != 0 or "Error" in text
         assert (done.returncode != 0 or "Error" in done.stdout) == failed, "only one side failed"
         if not failed:
-            assert len({normalized(each, [], "", ["ids", "items", "lines"]) for each in (done.stdout, text)}) == 1, "other output"
+            assert comparable(done.stdout) == comparable(text), "other output"
 
     @rule(script=st.sampled_from(sorted(LINES)), data=st.data())
     def administer(self, script, data):
