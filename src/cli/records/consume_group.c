@@ -122,6 +122,12 @@ static bool wants_more(const struct consume *consume)
            (consume->limit == 0 || consume->progress.records < consume->limit);
 }
 
+/* A partition that has not reached its end may have had neither a record nor a commit. */
+static bool may_lack_positions(struct consume *consume)
+{
+    return consume->commits_positions && count_unfinished(consume, KAFKA_NONE) > 0;
+}
+
 static enum cli_exit read_assigned(struct consume *consume)
 {
     struct client *client = &consume->client;
@@ -157,8 +163,7 @@ static enum cli_exit read_assigned(struct consume *consume)
         if (!keep_waiting(consume, &waited)) code = CLI_FAILED;
         consume->active_ms = clock_now_ms();
     }
-    uncommitted =
-        uncommitted || (consume->commits_positions && count_unfinished(consume, KAFKA_NONE) > 0);
+    uncommitted = uncommitted || may_lack_positions(consume);
     return code == CLI_OK && uncommitted ? commit(consume) : code;
 }
 
