@@ -54,6 +54,14 @@ static int compare_bindings(const void *left, const void *right)
     return order != 0 ? order : view_compare(a->host, b->host);
 }
 
+/* For what options name, which may be repeated. */
+static void append_once(struct script *script, struct acls *acls, binding acl)
+{
+    for (int32_t i = 0; i < acls->count; i++)
+        if (compare_bindings(&acls->items[i], &acl) == 0) return;
+    append(script, acls, acl);
+}
+
 static const char *resource_text(struct script *script, const binding *acl)
 {
     return script_format(script, "ResourcePattern(resourceType=%s, name=%s, patternType=%s)",
@@ -104,7 +112,7 @@ static int read_resources(struct script *script, struct acls *out)
              (name = script_next(script, resource_options[acl.resource_type], &at)) != NULL;) {
             acl.resource_name =
                 acl.resource_type == ACL_TRANSACTIONAL_ID ? view_of_string(name) : trimmed(name);
-            append(script, out, acl);
+            append_once(script, out, acl);
         }
     bool cluster = script_has(script, "idempotent") ||
                    (script_has(script, "cluster") && acl.pattern_type == ACL_LITERAL);
@@ -169,7 +177,7 @@ static int add_principals(struct script *script, binding acl, uint32_t operation
             acl.host = trimmed(host);
             for (acl.operation = ACL_ALL; acl.operation < (int8_t)ACL_OPERATION_END;
                  acl.operation++)
-                if (operations & BIT(acl.operation)) append(script, out, acl);
+                if (operations & BIT(acl.operation)) append_once(script, out, acl);
         }
     }
     return CLI_OK;
