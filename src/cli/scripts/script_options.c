@@ -115,19 +115,6 @@ static int add(struct script *script,
         cli_warn(script->cli, "--%s is given more than once; only the first value is used", name);
         return CLI_OK;
     }
-    bool repeated =
-        before != NULL && (option->kind == SCRIPT_VALUE || option->kind == SCRIPT_OPTIONAL);
-    if (script->command->subcommands) {
-        if (repeated)
-            cli_warn(script->cli, "--%s is given more than once; only the last value is used",
-                     name);
-    } else if (before != NULL && strcmp(before->spelling, spelling) != 0) {
-        return cli_fail(script->cli, CLI_USAGE, "--%s and --%s cannot be used together; use --%s",
-                        before->spelling, spelling, name);
-    } else if (repeated) {
-        return cli_fail(script->cli, CLI_USAGE, "--%s is given more than once; give it only once",
-                        spelling);
-    }
     if (strcmp(spelling, "broker-list") == 0)
         script->outdated = "--broker-list is outdated; write --bootstrap-server";
     script->given[script->given_count++] = (struct script_given){option, name, value, spelling};
@@ -180,6 +167,34 @@ static int take_word(struct script *script, const char *word)
     return CLI_OK;
 }
 
+static bool only_reads(const struct script *script)
+{
+    return config_list_has(VIEW("list,describe"), view_of_string(script->action)) ||
+           strcmp(script->command->name, "kafka-get-offsets") == 0;
+}
+
+/* Kafka refuses these, except in its tools with subcommands. */
+static int check_repetition(struct script *script, const struct script_given *given)
+{
+    const struct script_given *first = earlier(script, given->option);
+    bool repeats_value =
+        given->option->kind == SCRIPT_VALUE || given->option->kind == SCRIPT_OPTIONAL;
+    if (first == given) return CLI_OK;
+    if (script->command->subcommands || only_reads(script)) {
+        if (repeats_value)
+            cli_warn(script->cli, "--%s is given more than once; only the last value is used",
+                     given->name);
+        return CLI_OK;
+    }
+    if (strcmp(first->spelling, given->spelling) != 0)
+        return cli_fail(script->cli, CLI_USAGE, "--%s and --%s cannot be used together; use --%s",
+                        first->spelling, given->spelling, given->name);
+    return repeats_value
+               ? cli_fail(script->cli, CLI_USAGE, "--%s is given more than once; give it only once",
+                          given->spelling)
+               : CLI_OK;
+}
+
 static int check_action(struct script *script)
 {
     const char *actions = "";
@@ -196,6 +211,8 @@ static int check_action(struct script *script)
                              view_of_string(script->action)))
             return cli_fail(script->cli, CLI_USAGE, "--%s cannot be used with %s%s", given->name,
                             script->command->subcommands ? "" : "--", script->action);
+    for (int i = 0; i < script->given_count; i++)
+        if (check_repetition(script, &script->given[i]) != CLI_OK) return CLI_USAGE;
     if (script->outdated != NULL && script_is_destructive(script))
         return cli_fail(script->cli, CLI_USAGE, "%s", script->outdated);
     return CLI_OK;

@@ -148,6 +148,9 @@ class User(RuleBasedStateMachine):
         if has_slip and done.returncode == 1 and state_of(self.subject) == self.state:
             self.counts["refused slips"] += 1
             return
+        if script == "get-offsets" or {"--list", "--describe"} & set(words):
+            for name in re.findall(r"(--\S+) is given more than once; only the last", done.stderr):  # Kafka would refuse the line.
+                del words[words.index(name):words.index(name) + 2]
         code, text = self.run_kafka(script, words, data)
         until(lambda: not is_slow() or self.run_kafka(script, words, data) is None, "Kafka's consumer")
         self.compare_servers()

@@ -121,6 +121,14 @@ def test_what_has_no_effect_gets_a_warning(script):
     assert "no effect" in script("topics --list stray").stderr
 
 
+def test_a_command_that_only_reads_takes_the_last_of_repeated_options(script):
+    script("topics --create --topic repeated")
+    for line in ("topics --list", "topics --describe", "get-offsets"):
+        done = script(f"{line} --topic absent --topic repeated")
+        assert "repeated" in done.stdout
+        assert "only the last value" in done.stderr
+
+
 def test_scripts_wait_for_a_broker_that_starts_later():
     late = Node({"auto.create.topics.enable": "false"})
     at = f"--bootstrap-server {late.address}"
