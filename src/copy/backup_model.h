@@ -77,7 +77,7 @@ enum backup_stop {
  *
  *   NEW         -> CONTINUOUS  when the copy takes the log's start offset
  *   UNCOMPARED  -> CONTINUOUS  when the log has the copy's last batch; otherwise -> NEW
- *   CONTINUOUS  -> UNCOMPARED  when the leader epoch changes
+ *   CONTINUOUS  -> UNCOMPARED  when the leader epoch changes, and in each pass without a topic id
  *
  * Only a CONTINUOUS partition gets batches. */
 enum source_state { SOURCE_UNCOMPARED, SOURCE_NEW, SOURCE_CONTINUOUS };

@@ -20,7 +20,8 @@ static enum match match_crc(const struct continuation_copy *copy, const struct b
     return header->crc == copy->last_crc ? MATCH_SAME : MATCH_OTHER_RECORDS;
 }
 
-/* A mirror converts the older formats, and writes batches without records or a producer itself. */
+/* Only converted messages can be compared. A mirror itself writes batches without records or a
+ * producer. */
 static bool has_identity(const struct batch_header *header, int64_t end)
 {
     return header != NULL && header->magic == 2 && batch_last_offset(header) == end - 1 &&

@@ -139,22 +139,28 @@ static struct view upgrade(struct legacy_iter *iter,
     return batch_build_finish(&build, -1, &batch) == RECORD_OK ? batch : VIEW_NULL;
 }
 
+struct view rebuild_message(struct view message, struct sink *sink, struct batch_header *header)
+{
+    struct compress_work work;
+    struct legacy_iter iter;
+    compress_work_init(&work, sink->mem);
+    legacy_iter_begin(&iter, &work, message);
+    struct view batch = upgrade(&iter, header, sink);
+    bool is_valid =
+        legacy_iter_end(&iter) == RECORD_OK && batch_header_load(batch, header) == RECORD_OK;
+    compress_work_free(&work);
+    return is_valid ? batch : VIEW_NULL;
+}
+
 static enum rebuild_result put_legacy(const struct output *out,
                                       struct batch_header header,
                                       struct view message)
 {
-    struct compress_work work;
-    struct legacy_iter iter;
     struct sink sink;
-    enum rebuild_result result = REBUILD_INVALID;
-    compress_work_init(&work, out->sink->mem);
     sink_init(&sink, out->sink->mem, INT32_MAX);
-    legacy_iter_begin(&iter, &work, message);
-    struct view batch = upgrade(&iter, &header, &sink);
-    if (legacy_iter_end(&iter) == RECORD_OK && batch_header_load(batch, &header) == RECORD_OK)
-        result = put_batch(out, header, batch);
+    struct view batch = rebuild_message(message, &sink, &header);
+    enum rebuild_result result = batch.null ? REBUILD_INVALID : put_batch(out, header, batch);
     sink_free(&sink);
-    compress_work_free(&work);
     return result;
 }
 

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "copy/backup_model.h"
+#include "record/batch.h"
 #include "record/sink.h"
 
 enum rebuild_result {
@@ -28,3 +29,7 @@ MUST_USE bool rebuild_in_place(struct backup_partition *partition,
 MUST_USE enum rebuild_result rebuild_end(struct backup_partition *partition,
                                          int64_t time_ms,
                                          struct sink *out);
+
+/* The batch that a copy has for a message of magic 0 or 1, in `sink`. It replaces the message's
+ * `header` with that of the batch. The null view: the message is invalid. */
+struct view rebuild_message(struct view message, struct sink *sink, struct batch_header *header);

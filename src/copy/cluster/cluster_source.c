@@ -127,9 +127,10 @@ static bool check_copy(struct cluster_source *from,
         .followed_epochs = {partition->leader_epoch,
                             unbroken_epoch > 0 ? unbroken_epoch : CONTINUATION_NO_EPOCH},
     };
-    const struct continuation_source source = {task->log_start, partition->source.goal,
-                                               task->leader_epoch, is_compacted(task->topic),
-                                               .batch.header = header};
+    /* A recreated topic repeats its epochs, so without an id they do not prove a compaction. */
+    const struct continuation_source source = {
+        task->log_start, partition->source.goal, task->leader_epoch,
+        is_compacted(task->topic) && !uuid_is_zero(task->topic->id), .batch.header = header};
     const char *why = "the source no longer has the last copied batch";
     switch (continuation_decide(&copy, &source)) {
     case CONTINUATION_EQUAL:
@@ -248,7 +249,8 @@ static bool is_pending(const struct task *task)
     const struct backup_partition *partition = task->partition;
     return !task->failed &&
            (partition->end < partition->source.goal ||
-            partition->leader_epoch != task->leader_epoch || partition->source.is_due);
+            partition->leader_epoch != task->leader_epoch || partition->source.is_due ||
+            (uuid_is_zero(task->topic->id) && partition->source.state == SOURCE_UNCOMPARED));
 }
 
 static int64_t next_offset(const struct task *task)
@@ -447,7 +449,8 @@ static void plan_task(struct cluster_source *from, struct task *task, const stru
     partition->source.goal = row->end;
     (void)check_copy(from, task, NULL);
     follow_log_start(from, task);
-    if (partition->leader_epoch != task->leader_epoch) partition->source.state = SOURCE_UNCOMPARED;
+    if (partition->leader_epoch != task->leader_epoch || uuid_is_zero(task->topic->id))
+        partition->source.state = SOURCE_UNCOMPARED;
     if (partition->start == partition->end) mark_compared(task);
     from->copier->offsets_total += partition->source.goal - partition->end;
     if (partition->source.is_due && partition->source.state == SOURCE_CONTINUOUS) renew(from, task);

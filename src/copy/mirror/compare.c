@@ -8,6 +8,9 @@
  * A source that was restored from a copy of its files repeats its epochs. For that case, it also
  * compares a sample of what the epochs vouch for: the last batches of idle partitions, and a few
  * earlier batches without a producer id. If any partition has diverged, it compares all of those.
+ *
+ * A topic without an id may have been recreated, which also repeats its epochs. A stream fetches it
+ * by name, and can run on into the new topic. So each survey also compares the oldest batches.
  */
 #include "copy/continuation.h"
 #include "copy/mirror/mirror.h"
@@ -76,6 +79,21 @@ static struct continuation_copy copy_below(const struct mirror_topic *topic,
     return copy;
 }
 
+static int64_t end_of(const struct probe *probe)
+{
+    return probe->state == PROBE_FOUND ? batch_last_offset(&probe->header) + 1 : 0;
+}
+
+/* Whether compaction may explain that the two batches cover different offsets. */
+static bool may_have_shrunk(const struct mirror_topic *topic,
+                            const struct probe *source,
+                            const struct probe *local)
+{
+    return source->was_wrapper && backup_has_policy(topic->source, "compact") &&
+           (source->header.base_offset != local->header.base_offset ||
+            end_of(source) != end_of(local));
+}
+
 /* For the batches at the offset before `end`, which both logs have reached. */
 static enum continuation compare_batches(const struct mirror_topic *topic,
                                          int64_t end,
@@ -84,6 +102,7 @@ static enum continuation compare_batches(const struct mirror_topic *topic,
 {
     const struct backup_partition *partition = &topic->source->partitions.items[source->partition];
     struct continuation_copy copy = copy_below(topic, source->partition, end);
+    if (may_have_shrunk(topic, source, local)) return CONTINUATION_UNKNOWN;
     copy.last = batch_of(local);
     return continuation_decide(
         &copy, &(struct continuation_source){
@@ -97,6 +116,28 @@ static enum verdict verdict_of(enum continuation continuation)
     return continuation == CONTINUATION_EQUAL || continuation == CONTINUATION_OTHER_EPOCH
                ? VERDICT_EQUAL
                : VERDICT_UNKNOWN;
+}
+
+static bool has_records_below(const struct probe *probe, int64_t end)
+{
+    return probe->header.magic != 2 ||
+           (probe->header.record_count > 0 && probe->header.base_offset < end);
+}
+
+/* For two batches that were found for the same offset: compares them up to the earlier end. */
+static enum verdict compare_overlap(const struct mirror_topic *topic,
+                                    const struct probe *source,
+                                    const struct probe *local)
+{
+    int64_t end = MIN(end_of(source), end_of(local));
+    bool in_source = has_records_below(source, end);
+    bool in_local = has_records_below(local, end);
+    if (!in_source && !in_local) return VERDICT_EQUAL;
+    if (!in_source || !in_local || source->header.magic != 2 || local->header.magic != 2 ||
+        may_have_shrunk(topic, source, local))
+        return VERDICT_UNKNOWN;
+    return end_of(source) != end_of(local) ? VERDICT_DIFFERENT
+                                           : verdict_of(compare_batches(topic, end, source, local));
 }
 
 static struct search search_below(const struct mirror_topic *topic, int32_t index, int64_t end)
@@ -265,7 +306,7 @@ static void add_probes(struct comparison *comparison, struct mirror_topic *topic
     int64_t offset = MAX(partition->destination.position - 1, partition->start);
     bool is_local = offset < partition->destination.position &&
                     offset >= topic->local->partitions.items[index].start;
-    bool is_sample = partition->stop == BACKUP_RUNNING &&
+    bool is_sample = partition->stop == BACKUP_RUNNING && !uuid_is_zero(topic->source->id) &&
                      partition->destination.position == partition->source.goal &&
                      has_followed(&topic->partitions[index].stored, partition->leader_epoch);
     if (is_sample && comparison->last.count >= comparison->sample_count) return;
@@ -315,6 +356,8 @@ static bool plan(struct comparison *comparison, struct mirror_topic *topic, int3
         return false;
     }
     if (is_permanent(partition->stop)) return true;
+    /* stop_doubtful() decides again about an empty copy. */
+    if (local->end == 0 && mirror_lacks_id(topic)) partition->stop = BACKUP_RUNNING;
     struct continuation_copy copy = copy_below(topic, index, local->end);
     if (continuation_has_diverged(continuation_decide(
             &copy, &(struct continuation_source){.start = source->start, .end = source->end})))
@@ -377,15 +420,114 @@ static bool has_just_diverged(const struct mirror_topic *topic)
     return false;
 }
 
+/* ---- topics without ids ---------------------------------------------------------------------- */
+
+bool mirror_lacks_id(const struct mirror_topic *topic)
+{
+    return topic->state == MIRROR_FOLLOWING && uuid_is_zero(topic->source->id);
+}
+
+/* NULL unless the partition's stream runs. */
+static struct stream_partition *stream_of(struct mirror *mirror,
+                                          const struct mirror_topic *topic,
+                                          int32_t index)
+{
+    return topic->partitions[index].is_streaming
+               ? streams_find(&mirror->streams, topic->source->name, index)
+               : NULL;
+}
+
+static void stop_partition(struct mirror *mirror,
+                           const struct mirror_topic *topic,
+                           int32_t index,
+                           enum backup_stop stop)
+{
+    struct stream_partition *stream = stream_of(mirror, topic, index);
+    if (stream != NULL) streams_stop(stream, stop);
+    topic->source->partitions.items[index].stop = stop;
+    topic->partitions[index].is_streaming = topic->partitions[index].needs_scan = false;
+    topic->partitions[index].equal_ms = -1;
+}
+
+/* A running stream is compared only if its copy has grown. */
+static void add_oldest(struct comparison *comparison,
+                       const struct mirror_topic *topic,
+                       const struct backup_partition *partition)
+{
+    struct arena *step = &comparison->mirror->to.talk.arena;
+    int32_t index = backup_index(topic->source, partition);
+    const struct stream_partition *stream = stream_of(comparison->mirror, topic, index);
+    struct search search = search_below(topic, index, partition->destination.position);
+    if (partition->stop != BACKUP_RUNNING || partition->start < 0 ||
+        topic->local->partitions.items[index].start < 0 ||
+        search.low >= MIN(search.high, partition->source.goal) ||
+        (stream != NULL && stream->compared_end == search.high))
+        return;
+    *BACKUP_ADD(step, comparison->last) = search;
+    *BACKUP_ADD(step, comparison->source) =
+        (struct probe){PROBE_WANTED, topic->source->name, index, .offset = search.low};
+    *BACKUP_ADD(step, comparison->local) =
+        (struct probe){PROBE_WANTED, topic->name, index, .offset = search.low};
+}
+
+static enum copy_result compare_oldest(struct mirror *mirror)
+{
+    struct comparison all = {.mirror = mirror};
+    backup_foreach (topic, mirror->topics)
+        for (uint32_t i = 0; mirror_lacks_id(topic) && i < topic->source->partitions.count; i++)
+            add_oldest(&all, topic, &topic->source->partitions.items[i]);
+    if (all.last.count == 0) return COPY_OK;
+    enum copy_result result = probe_both(&all, &all.last, &all.source, &all.local);
+    for (uint32_t i = 0; i < all.last.count; i++) {
+        const struct search *search = &all.last.items[i];
+        struct stream_partition *stream = stream_of(mirror, search->topic, search->index);
+        if (all.source.items[i].state != PROBE_FOUND || all.local.items[i].state != PROBE_FOUND) {
+            if (stream == NULL)
+                stop_partition(mirror, search->topic, search->index, BACKUP_UNCHECKED);
+        } else if (compare_overlap(search->topic, &all.source.items[i], &all.local.items[i]) ==
+                   VERDICT_DIFFERENT) {
+            stop_partition(mirror, search->topic, search->index, BACKUP_REWRITTEN);
+        } else if (stream != NULL) {
+            stream->compared_end = search->high;
+        }
+    }
+    return result;
+}
+
+/* After a sign of a new topic, a partition continues only if its records show the old one. A topic
+ * that was absent is no proof, because a broker that has just started lists none for a moment. */
+static void stop_doubtful(struct mirror *mirror, const struct mirror_topic *topic)
+{
+    bool differs = false;
+    backup_foreach (partition, topic->source->partitions)
+        differs |= partition->stop == BACKUP_DIVERGED || partition->stop == BACKUP_REWRITTEN;
+    if (!differs && topic->stored.condition != CONDITION_SOURCE_DELETED) return;
+    backup_foreach (partition, topic->source->partitions)
+        differs |= topic->partitions[backup_index(topic->source, partition)].lacks_comparison;
+    backup_foreach (partition, topic->source->partitions) {
+        int32_t index = backup_index(topic->source, partition);
+        if (differs && partition->stop == BACKUP_RUNNING &&
+            (partition->destination.position == 0 || topic->partitions[index].lacks_comparison))
+            stop_partition(mirror, topic, index, BACKUP_DIVERGED);
+    }
+}
+
+/* ---- all comparisons of a survey ------------------------------------------------------------- */
+
 enum copy_result mirror_compare(struct mirror *mirror)
 {
     mirror_select_followed(mirror);
     enum copy_result result = compare_all((struct comparison){
         mirror, .sample_count = SAMPLE_PARTITIONS, .sample_bytes = SAMPLE_BYTES});
+    bool has_diverged = false;
     backup_foreach (topic, mirror->topics)
-        if (has_just_diverged(topic))
-            return compare_all(
-                (struct comparison){mirror, .sample_count = UINT32_MAX, .sample_bytes = INT64_MAX});
+        has_diverged |= has_just_diverged(topic);
+    if (has_diverged)
+        result = compare_all(
+            (struct comparison){mirror, .sample_count = UINT32_MAX, .sample_bytes = INT64_MAX});
+    result = copier_worse(result, compare_oldest(mirror));
+    backup_foreach (topic, mirror->topics)
+        if (mirror_lacks_id(topic)) stop_doubtful(mirror, topic);
     return result;
 }
 
@@ -408,17 +550,6 @@ static struct scan scan_of(struct search range)
     };
 }
 
-static int64_t end_of(const struct probe *probe)
-{
-    return probe->state == PROBE_FOUND ? batch_last_offset(&probe->header) + 1 : 0;
-}
-
-static bool has_records_below(const struct probe *probe, int64_t end)
-{
-    return probe->header.magic != 2 ||
-           (probe->header.record_count > 0 && probe->header.base_offset < end);
-}
-
 static void throttle(struct mirror *mirror, uint32_t size_bytes)
 {
     int64_t now_ms = copy_now_ms(mirror->job);
@@ -439,13 +570,7 @@ static enum copy_result scan_step(struct mirror *mirror, struct scan *scan)
     if (result != COPY_OK) return result;
     int64_t end = range->low = MIN(end_of(&scan->source), end_of(&scan->local));
     if (end == end_of(&scan->source)) throttle(mirror, batch_size(&scan->source.header));
-    bool in_source = has_records_below(&scan->source, end);
-    bool in_local = has_records_below(&scan->local, end);
-    enum verdict verdict = in_source || in_local ? VERDICT_UNKNOWN : VERDICT_EQUAL;
-    if (in_source && in_local && scan->source.header.magic == 2 && scan->local.header.magic == 2)
-        verdict = end_of(&scan->source) != end_of(&scan->local)
-                      ? VERDICT_DIFFERENT
-                      : verdict_of(compare_batches(range->topic, end, &scan->source, &scan->local));
+    enum verdict verdict = compare_overlap(range->topic, &scan->source, &scan->local);
     if (verdict > scan->verdict) scan->verdict = verdict;
     if (scan->verdict == VERDICT_EQUAL && end_of(&scan->source) == end_of(&scan->local))
         scan->equal_end = end;

@@ -144,6 +144,12 @@ static enum copy_result look_up(struct brokers *from,
     offsets_sort(&rows);
     from->talk.budget_ms = from->talk.timeout_ms;
     if (!offsets_look_up(&from->talk, &rows, since_ms)) backup_out_of_memory();
+    /* Messages of magic 0 have no timestamps, so a copy never expires them before its source. */
+    backup_foreach (row, rows)
+        if (row->error == KAFKA_UNSUPPORTED_FOR_MESSAGE_FORMAT) {
+            row->error = KAFKA_NONE;
+            row->target = 0;
+        }
     backup_foreach (suspect, *suspects) {
         if (suspect->since_ms != since_ms) continue;
         judge(suspect->topic, &rows);

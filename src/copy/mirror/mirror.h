@@ -174,8 +174,12 @@ MUST_USE enum copy_result mirror_update_configs(struct mirror *mirror);
  * the mirror has copied them. So a config that was changed in the standby stays. */
 MUST_USE enum copy_result mirror_update_changed_configs(struct mirror *mirror);
 
-/* After that: copies that still lack partitions become MIRROR_FOLLOWING with those that they have.
- */
+/* Those two leave out the topics without ids, because the retention of a recreated topic must not
+ * delete the old one's copy. This updates them after mirror_compare(). */
+MUST_USE enum copy_result mirror_update_compared_configs(struct mirror *mirror);
+
+/* After mirror_create_topics(): copies that still lack partitions become MIRROR_FOLLOWING with
+ * those that they have. */
 void mirror_follow_existing(struct mirror *mirror);
 
 /* What mirror_update_configs() would change, until the next survey. A null value deletes. */
@@ -188,6 +192,9 @@ void mirror_warn_about_configs(struct mirror *mirror);
 
 /* Sets the topics of `copy`. Their partitions are not valid before mirror_compare(). */
 void mirror_select_followed(struct mirror *mirror);
+
+/* Whether it is followed, and only its records can show that the source has recreated it. */
+bool mirror_lacks_id(const struct mirror_topic *topic);
 
 /* Sets `copy`: where each partition continues, or why it stops. It changes neither cluster. After
  * COPY_RETRY, the partitions that have failed are BACKUP_UNCHECKED. */

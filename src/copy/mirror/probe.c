@@ -4,6 +4,7 @@
 
 #include "admin/partition_io.h"
 #include "copy/cluster/pipeline.h"
+#include "copy/rebuild.h"
 #include "gen/fetch_response.h"
 #include "record/crc.h"
 
@@ -46,7 +47,24 @@ static int32_t make_request(struct brokers *brokers,
     return metadata->leader_id;
 }
 
-static void take_batch(struct probe *probe, struct view records)
+static void take_content(const struct brokers *brokers, struct probe *probe, struct view batch)
+{
+    struct batch_header header = probe->header;
+    struct sink sink;
+    sink_init(&sink, brokers->talk.mem, INT32_MAX);
+    probe->was_wrapper = header.magic < 2 && batch_codec(&header) != CODEC_NONE;
+    if (header.magic < 2)
+        batch =
+            brokers->role == BROKERS_SOURCE ? rebuild_message(batch, &sink, &header) : VIEW_NULL;
+    if (!batch.null) {
+        probe->header = header;
+        probe->records_crc =
+            crc_32c(batch.data + BATCH_HEADER_BYTES, batch.size - BATCH_HEADER_BYTES);
+    }
+    sink_free(&sink);
+}
+
+static void take_batch(const struct brokers *brokers, struct probe *probe, struct view records)
 {
     struct batch_scan scan = batch_scan_of(records);
     struct view batch;
@@ -55,9 +73,7 @@ static void take_batch(struct probe *probe, struct view records)
         if (!batch_crc_valid(&probe->header, batch)) return;
         probe->state = PROBE_FOUND;
         probe->rest = view_of(records.data + scan.at, records.size - scan.at);
-        if (probe->header.magic == 2)
-            probe->records_crc =
-                crc_32c(batch.data + BATCH_HEADER_BYTES, batch.size - BATCH_HEADER_BYTES);
+        take_content(brokers, probe, batch);
     }
 }
 
@@ -71,7 +87,8 @@ static enum copy_result take_response(struct brokers *brokers,
     backup_foreach (topic, response->responses)
         backup_foreach (data, topic->partitions) {
             error = data->error_code;
-            if (error == KAFKA_NONE && data->records.size > 0) take_batch(probe, data->records);
+            if (error == KAFKA_NONE && data->records.size > 0)
+                take_batch(brokers, probe, data->records);
         }
     if (error == KAFKA_NONE && (probe->state == PROBE_FOUND || response->throttle_time_ms > 0))
         return COPY_OK;
@@ -128,7 +145,7 @@ enum copy_result probe_advance(struct brokers *brokers, struct probe *probe, int
     enum copy_result result = COPY_OK;
     probe->state = PROBE_WANTED;
     probe->offset = offset;
-    if (probe->rest.size > 0) take_batch(probe, probe->rest);
+    if (probe->rest.size > 0) take_batch(brokers, probe, probe->rest);
     while (probe->state == PROBE_WANTED) {
         struct request request;
         int32_t leader = make_request(brokers, probe, SCAN_BYTES, &request);

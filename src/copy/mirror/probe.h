@@ -11,8 +11,10 @@ struct probe {
     struct view topic;
     int32_t partition;
     int64_t offset; /* Inside the log. */
-    /* With PROBE_FOUND: the first batch that ends at or after the offset. */
+    /* With PROBE_FOUND: the first batch that ends at or after the offset. A source's message of
+     * magic 0 or 1 is given as the batch that a copy has for it. */
     struct batch_header header;
+    bool was_wrapper; /* It was a compressed message, whose offset range compaction may shrink. */
     uint32_t records_crc; /* Of the bytes after a header of magic 2. */
     struct view rest;     /* The batches after it; valid until the next request to its cluster. */
 };

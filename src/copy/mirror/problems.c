@@ -20,7 +20,10 @@ static const char *stop_reason(const struct mirror_topic *topic, uint32_t index)
     switch (compared ? topic->source->partitions.items[index].stop
                      : topic->partitions[index].stored.stop) {
     case BACKUP_REWRITTEN:
-    case BACKUP_DIVERGED: return "the source was truncated, or has other records";
+    case BACKUP_DIVERGED:
+        return mirror_lacks_id(topic)
+                   ? "the source was recreated or truncated, or has other records"
+                   : "the source was truncated, or has other records";
     case BACKUP_LOST_TOMBSTONES:
         return "the source compacted it, and the mirror was behind for longer than delete.retention.ms";
     case BACKUP_BLOCKED:

@@ -48,6 +48,7 @@ struct stream_partition {
     int64_t acknowledged;          /* -1 until it is started. */
     int64_t acknowledged_at_round; /* When the latest round began. */
     int64_t initial_gap_end;       /* For the caller: the copy needs no offset below this one. */
+    int64_t compared_end;          /* For the caller: the copy's end at its last comparison. */
     int32_t local_leader;
     uint64_t reached; /* The number of a round. */
 

@@ -158,8 +158,8 @@ static enum copy_result prepare_partition(struct mirror *mirror,
     if (partition->stop == BACKUP_RUNNING && known->lacks_comparison)
         copy_warn(
             mirror->job,
-            "a copied batch of %.*s-%d cannot be compared with the source, so a truncation there would go unnoticed",
-            BACKUP_TEXT(topic->name), index);
+            "a copied batch of %.*s-%d cannot be compared with the source, so a truncation %sthere would go unnoticed",
+            BACKUP_TEXT(topic->name), index, mirror_lacks_id(topic) ? "or a recreated topic " : "");
     return result;
 }
 
@@ -227,6 +227,7 @@ enum copy_result mirror_start_streams(struct mirror *mirror)
     result = combine(result, mirror_read_groups(mirror));
     streams_begin_round(&mirror->streams);
     result = combine(result, mirror_compare(mirror));
+    result = combine(result, mirror_update_compared_configs(mirror));
     result = combine(result, differences_inspect(mirror));
     if (has_access) result = combine(result, leftovers_find(mirror));
     warn_about_new_partitions(mirror);

@@ -451,7 +451,7 @@ enum copy_result mirror_update_configs(struct mirror *mirror)
 {
     enum copy_result worst = COPY_OK;
     backup_foreach (topic, mirror->topics)
-        if (topic->state == MIRROR_FOLLOWING && worst != COPY_RETRY)
+        if (topic->state == MIRROR_FOLLOWING && !mirror_lacks_id(topic) && worst != COPY_RETRY)
             worst = copier_worse(worst, update_configs(mirror, topic));
     return worst;
 }
@@ -462,9 +462,22 @@ enum copy_result mirror_update_changed_configs(struct mirror *mirror)
     backup_foreach (topic, mirror->topics) {
         /* This command's report replaces the mirror's, so a repetition would not know. */
         if (!knows_overrides(mirror, topic)) topic->configs_hash = 0;
-        if (topic->state == MIRROR_FOLLOWING && worst != COPY_RETRY &&
+        if (topic->state == MIRROR_FOLLOWING && !mirror_lacks_id(topic) && worst != COPY_RETRY &&
             has_outdated_configs(mirror, topic))
             worst = copier_worse(worst, update_configs(mirror, topic));
     }
     return worst == COPY_RETRY ? worst : COPY_OK; /* A refused config is a difference. */
+}
+
+enum copy_result mirror_update_compared_configs(struct mirror *mirror)
+{
+    enum copy_result worst = COPY_OK;
+    backup_foreach (topic, mirror->topics) {
+        if (!mirror_lacks_id(topic) || worst == COPY_RETRY) continue;
+        bool is_due = mirror->sets_configs || has_outdated_configs(mirror, topic);
+        backup_foreach (partition, topic->source->partitions)
+            is_due &= partition->stop == BACKUP_RUNNING;
+        if (is_due) worst = copier_worse(worst, update_configs(mirror, topic));
+    }
+    return worst == COPY_FAILED && !mirror->sets_configs ? COPY_OK : worst;
 }
