@@ -1,8 +1,11 @@
 /* backup_create.c - `dohle backup create`. */
+#include <stdio.h>
+
 #include "cli/backup/copy_command.h"
 #include "cli/client/metrics_file.h"
 #include "cli/stop.h"
 #include "copy/backup/backup.h"
+#include "copy/cluster/capabilities.h"
 #include "copy/selection.h"
 #include "text/json_writer.h"
 
@@ -18,17 +21,21 @@ static void print_point(struct cli *cli, struct backup *backup)
     char time[BACKUP_TIME_BYTES];
     char records[CLIENT_NUMBER_BYTES];
     char bytes[CLIENT_NUMBER_BYTES];
+    char quotas[CLIENT_NUMBER_BYTES] = "not visible";
+    bool lists_quotas = capabilities_lists_quotas(&backup->brokers);
+    if (lists_quotas) (void)snprintf(quotas, sizeof(quotas), "%u", state->quotas.count);
     struct readiness_comparison found = backup_compare(backup);
     if (topic != NULL) cli_warn(cli, "--topic %s matches no topic that can be copied", topic);
     if (group != NULL)
         cli_warn(cli, "--group %s matches no group with offsets in these topics", group);
+    if (backup->point_count == 1) capabilities_print_not_visible(&backup->brokers, COPY_WARNING);
     if (cli_has(cli, "json")) {
         JSON_LINE(
             &cli->out, JSON_INT("point", backup->to.sequence),
             JSON_INT("timeMs", backup->to.point_ms), JSON_UINT("addedRecords", copied->records),
             JSON_UINT("addedBytes", copied->bytes), JSON_UINT("topics", state->topics.count),
             JSON_UINT("groups", state->groups.count), JSON_UINT("acls", state->acls.count),
-            JSON_UINT("quotas", state->quotas.count),
+            JSON_UINT("quotas", state->quotas.count), JSON_BOOL("quotasVisible", lists_quotas),
             JSON_UINT("keptTopics", backup->coverage.kept.topics.count),
             JSON_UINT("renewedPartitions", backup->renewed_count),
             JSON_BOOL("newArchive", backup->coverage.sequence == 0), JSON_OBJECT("comparison"),
@@ -41,10 +48,10 @@ static void print_point(struct cli *cli, struct backup *backup)
     }
     out_format(
         &cli->out,
-        "restore point %lld at %s: new records %s (%s), topics %u, groups %u, ACLs %u, quotas %u\n",
+        "restore point %lld at %s: new records %s (%s), topics %u, groups %u, ACLs %u, quotas %s\n",
         (long long)backup->to.sequence, backup_time_text(backup->to.point_ms, time),
         client_count_text(copied->records, records), client_bytes_text(copied->bytes, bytes),
-        state->topics.count, state->groups.count, state->acls.count, state->quotas.count);
+        state->topics.count, state->groups.count, state->acls.count, quotas);
     if (backup->coverage.sequence == 0)
         out_format(&cli->out, "started a new archive: %s had no restore point\n",
                    backup->archive->location);

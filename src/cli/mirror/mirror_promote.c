@@ -1,5 +1,6 @@
 /* mirror_promote.c - `dohle mirror promote`. */
 #include "cli/mirror/mirror_command.h"
+#include "copy/cluster/capabilities.h"
 #include "copy/mirror/promote.h"
 #include "copy/mirror/standby/remedies.h"
 
@@ -70,6 +71,7 @@ static int run_on(struct cli *cli, struct mirror *mirror)
     mirror_warn_about_configs(mirror);
     if (cli_has(cli, "from")) {
         code = cli_flush(cli);
+        capabilities_print_not_visible(&mirror->from, COPY_WARNING);
     } else {
         struct readiness readiness = mirror_readiness(mirror);
         print_losses(&cli->out, &readiness);

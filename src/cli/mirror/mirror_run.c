@@ -27,7 +27,10 @@ static void print_first_round(struct cli *cli, struct mirror *mirror)
         client_count_text(mirror->copier.progress.records, records),
         client_bytes_text(mirror->copier.progress.bytes, bytes), mirror->copy.topics.count,
         mirror->groups.read.all.groups.count, mirror_copies_access(job, "acls") ? "" : "ACLs, ",
-        mirror_copies_access(job, "quotas") ? "" : "quotas, ");
+        mirror_copies_access(job, "quotas") && capabilities_lists_quotas(&mirror->from)
+            ? ""
+            : "quotas, ");
+    capabilities_print_not_visible(&mirror->from, COPY_OUTPUT);
 }
 
 static bool on_round(void *context, struct mirror *mirror, const struct mirror_round *round)

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "copy/cluster/capabilities.h"
 #include "core/restore.h"
 #include "gen/describe_configs_request.h"
 #include "gen/incremental_alter_configs_request.h"
@@ -44,7 +45,7 @@ int brokers_open(struct copy_job *job, enum brokers_role role, struct brokers *o
     out->print = out->talk.report;
     out->talk.report = keep_error;
     out->talk.frame_max = FRAME_BYTES_MAX;
-    return code;
+    return code == JOB_OK && role == BROKERS_SOURCE ? capabilities_check_source(out) : code;
 }
 
 void brokers_close(struct brokers *brokers)

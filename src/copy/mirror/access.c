@@ -3,6 +3,7 @@
  * An entry that only the local cluster has may be its own, or one that the source has deleted.
  * Nothing shows which, so the operator decides with --delete-extra and --exclude-user. */
 #include "base/copy_ranges.h"
+#include "copy/cluster/capabilities.h"
 #include "copy/cluster/capture.h"
 #include "copy/cluster/denied_topics.h"
 #include "copy/cluster/protection.h"
@@ -432,8 +433,7 @@ static enum copy_result handle_extra_quotas(struct mirror *mirror)
 
 static enum copy_result copy_quotas(struct mirror *mirror)
 {
-    if (selection_skips(mirror->job, "quotas") ||
-        !talk_offers(&mirror->from.talk, &wire_describe_client_quotas_request))
+    if (selection_skips(mirror->job, "quotas") || !capabilities_lists_quotas(&mirror->from))
         return COPY_OK;
     enum copy_result result =
         mirror_of_source(mirror, capture_quotas(&mirror->from, &mirror->arena, &mirror->source));
@@ -502,7 +502,6 @@ static enum copy_result compare_acls(struct mirror *mirror)
 static bool shows_quotas(struct brokers *brokers)
 {
     const struct describe_client_quotas_request request = {0};
-    if (!talk_offers(&brokers->talk, &wire_describe_client_quotas_request)) return false;
     const struct describe_client_quotas_response *response =
         brokers_ask(brokers, -1, &wire_describe_client_quotas_request, &request, 1);
     return response != NULL && response->error_code == KAFKA_NONE;
@@ -512,7 +511,9 @@ enum copy_result mirror_compare_access(struct mirror *mirror)
 {
     if (mirror->options.size == 0 || mirror->promoted_count > 0) return COPY_OK;
     enum copy_result result = leaves_extra(mirror->job, "acls") ? compare_acls(mirror) : COPY_OK;
-    if (result != COPY_OK || !leaves_extra(mirror->job, "quotas")) return result;
+    if (result != COPY_OK || !leaves_extra(mirror->job, "quotas") ||
+        !capabilities_lists_quotas(&mirror->from))
+        return result;
     if (!shows_quotas(&mirror->from) || !shows_quotas(&mirror->to)) {
         mirror->leftovers.unknown |= 1U << DIFFERENCE_EXTRA_ACCESS;
         return COPY_OK;

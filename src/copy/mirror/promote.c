@@ -6,6 +6,7 @@
  * Topics with an offline partition come last, so that the others do not wait for them. */
 #include "copy/mirror/promote.h"
 
+#include "copy/cluster/capabilities.h"
 #include "copy/cluster/freshness.h"
 #include "copy/mirror/standby/leftovers.h"
 #include "copy/mirror/standby/remedies.h"
@@ -59,6 +60,11 @@ static enum copy_result check_source_ends(struct mirror *mirror, const char *adv
                 mirror->job,
                 "the source still gets records: %.*s-%d ends at offset %lld there, and was copied up to %lld",
                 BACKUP_TEXT(row->topic), row->partition, (long long)row->end, (long long)end);
+        else if (row->stable != end && !capabilities_lists_transactions(&mirror->from))
+            (void)copy_fail(
+                mirror->job,
+                "%.*s-%d has an open transaction in the source, from offset %lld on; the source aborts it after its producer's transaction.timeout.ms",
+                BACKUP_TEXT(row->topic), row->partition, (long long)row->stable);
         else if (row->stable != end)
             (void)copy_fail(mirror->job, "%.*s-%d has an open transaction in the source; see `%s`",
                             BACKUP_TEXT(row->topic), row->partition,
@@ -368,7 +374,9 @@ static int promote_selected(struct promotion *promotion)
     (void)copy_fail(
         job, "the topics are writable, but may lack what the source got during the promotion");
     copy_hint(job, "to save those records, stop the source's applications, and run `%s`",
-              remedies_demote(mirror, REMEDY_BACKWARD, "--set-aside ARCHIVE"));
+              !capabilities_is_kafka(&mirror->from)
+                  ? remedies_demote(mirror, REMEDY_BACKWARD, "--set-aside ARCHIVE")
+                  : remedies_in_source(mirror, "backup create ARCHIVE"));
     return JOB_FAILED;
 }
 

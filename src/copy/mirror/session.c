@@ -1,7 +1,21 @@
 /* session.c - the connections to both clusters. See mirror.h. */
 #include "base/copy_ranges.h"
-#include "copy/mirror/mirror.h"
+#include "copy/cluster/capabilities.h"
+#include "copy/mirror/standby/remedies.h"
 #include "copy/restore/restore.h"
+
+static int check_destination(struct mirror *mirror)
+{
+    if (!capabilities_is_kafka(&mirror->to)) return JOB_OK;
+    (void)copy_fail(
+        mirror->job,
+        "%s is not a Dohle cluster, so it can neither have mirror topics nor be demoted; a mirror cannot copy back to Apache Kafka",
+        mirror->to.talk.config.bootstrap);
+    if (mirror->job->options.from != NULL)
+        copy_hint(mirror->job, "to copy from that cluster instead, run `%s`",
+                  remedies_mirror(mirror, REMEDY_BACKWARD, "run"));
+    return JOB_FAILED;
+}
 
 int mirror_open(struct copy_job *job, struct mirror *out)
 {
@@ -13,6 +27,7 @@ int mirror_open(struct copy_job *job, struct mirror *out)
     copier_init(job, &out->copier);
     int code = rename_check(job);
     if (code == JOB_OK) code = brokers_open(job, BROKERS_DESTINATION, &out->to);
+    if (code == JOB_OK) code = check_destination(out);
     if (code != JOB_OK || job->options.from == NULL) return code;
     code = brokers_open(job, BROKERS_SOURCE, &out->from);
     out->from.skips_denied = true;

@@ -80,6 +80,11 @@ enum copy_result restore_check_administrator(void *context)
 {
     struct brokers *brokers = context;
     struct describe_cluster_request request = {.include_cluster_authorized_operations = true};
+    if (!talk_offers(&brokers->talk, &wire_describe_cluster_request)) {
+        (void)copy_fail(brokers->job, "%s is not a Dohle cluster; give the address of one with -b",
+                        brokers->talk.config.bootstrap);
+        return COPY_FAILED;
+    }
     const struct describe_cluster_response *response =
         brokers_ask(brokers, -1, &wire_describe_cluster_request, &request, 0);
     if (response == NULL) return COPY_RETRY;

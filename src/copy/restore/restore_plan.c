@@ -142,12 +142,17 @@ static void drop_foreign_configs(struct copy_job *job, struct backup_topic *topi
 {
     uint32_t kept = 0;
     backup_foreach (config, topic->configs) {
-        if (!restore_config_applies(config))
+        if (restore_config_applies(config))
+            topic->configs.items[kept++] = *config;
+        else if (view_is(config->name, "message.timestamp.difference.max.ms"))
+            copy_warn(
+                job,
+                "topic \"%.*s\" gets message.timestamp.before.max.ms and message.timestamp.after.max.ms in place of its config %.*s",
+                BACKUP_TEXT(topic->name), BACKUP_TEXT(config->name));
+        else
             copy_warn(
                 job, "topic \"%.*s\" is created without its config %.*s, which does not apply here",
                 BACKUP_TEXT(topic->name), BACKUP_TEXT(config->name));
-        else
-            topic->configs.items[kept++] = *config;
     }
     topic->configs.count = kept;
 }

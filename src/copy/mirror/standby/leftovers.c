@@ -1,67 +1,17 @@
 /* leftovers.c - see leftovers.h. */
 #include "copy/mirror/standby/leftovers.h"
 
-#include <stdlib.h>
-
 #include "base/copy_ranges.h"
-#include "base/sort.h"
 #include "copy/cluster/capture.h"
 #include "copy/cluster/default_access.h"
+#include "copy/cluster/logins.h"
 #include "copy/mirror/own_state.h"
 #include "copy/mirror/standby/stored_options.h"
-#include "gen/describe_user_scram_credentials_request.h"
-#include "gen/describe_user_scram_credentials_response.h"
 #include "gen/offset_delete_request.h"
 #include "gen/offset_delete_response.h"
 #include "security/sasl/text.h"
 
 /* ---- users ----------------------------------------------------------------------------------- */
-
-struct login {
-    struct view user;
-    uint32_t mechanisms; /* A bit for each of Kafka's numbers. */
-};
-
-struct logins {
-    BACKUP_LIST(struct login) list; /* By user. */
-    bool is_hidden;                 /* This user may not list them. */
-};
-
-static int compare_logins(const void *a, const void *b)
-{
-    return view_compare(((const struct login *)a)->user, ((const struct login *)b)->user);
-}
-
-static enum copy_result read_logins(struct brokers *brokers,
-                                    struct arena *arena,
-                                    struct logins *out)
-{
-    const struct describe_user_scram_credentials_request request = {0}; /* See users_describe(). */
-    *out = (struct logins){.is_hidden = true};
-    if (!talk_offers(&brokers->talk, &wire_describe_user_scram_credentials_request)) return COPY_OK;
-    const struct describe_user_scram_credentials_response *response =
-        brokers_ask(brokers, -1, &wire_describe_user_scram_credentials_request, &request, 0);
-    if (response == NULL) return COPY_RETRY;
-    out->is_hidden = response->error_code != KAFKA_NONE;
-    backup_foreach (in, response->results) {
-        struct login login = {.user = backup_copy(arena, in->user)};
-        backup_foreach (credential, in->credential_infos)
-            login.mechanisms |= 1U << (credential->mechanism & 7);
-        if (!selection_matches(&brokers->job->options.exclude_user, in->user))
-            *BACKUP_ADD(arena, out->list) = login;
-    }
-    sort_items(out->list.items, out->list.count, sizeof(struct login), compare_logins);
-    return COPY_OK;
-}
-
-static uint32_t mechanisms_of(const struct logins *logins, const struct login *same)
-{
-    const struct login *found =
-        logins->list.count == 0
-            ? NULL
-            : bsearch(same, logins->list.items, logins->list.count, sizeof(*same), compare_logins);
-    return found == NULL ? 0 : found->mechanisms;
-}
 
 static enum copy_result find_users(struct mirror *mirror)
 {
@@ -70,18 +20,18 @@ static enum copy_result find_users(struct mirror *mirror)
     struct logins local;
     if (!mirror_copies_access(mirror->job, "users")) return COPY_OK;
     enum copy_result result =
-        mirror_of_source(mirror, read_logins(&mirror->from, &mirror->arena, &source));
-    if (result == COPY_OK) result = read_logins(&mirror->to, &mirror->arena, &local);
+        mirror_of_source(mirror, logins_read(&mirror->from, &mirror->arena, &source));
+    if (result == COPY_OK) result = logins_read(&mirror->to, &mirror->arena, &local);
     if (result != COPY_OK) return result;
     if (source.is_hidden || local.is_hidden) {
         found->unknown |= 1U << DIFFERENCE_USERS;
         return COPY_OK;
     }
     backup_foreach (login, source.list)
-        if ((login->mechanisms & ~mechanisms_of(&local, login)) != 0)
+        if ((login->mechanisms & ~logins_mechanisms_of(&local, login->user)) != 0)
             *BACKUP_ADD(&mirror->arena, found->missing_users) = login->user;
     backup_foreach (login, local.list)
-        if (mechanisms_of(&source, login) == 0)
+        if (logins_mechanisms_of(&source, login->user) == 0)
             *BACKUP_ADD(&mirror->arena, found->extra_users) = login->user;
     return COPY_OK;
 }

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "copy/cluster/capabilities.h"
 #include "copy/mirror/standby/stored_options.h"
 #include "copy/mirror/standby/takeover.h"
 #include "core/acl/acl.h"
@@ -244,8 +245,12 @@ static void print_for_conflicts(struct mirror *mirror)
             print_for_moved(mirror);
             return;
         }
-        copy_hint(job, "this cluster has taken over; to make the other one its standby, run `%s`",
-                  mirror_command(mirror, REMEDY_BACKWARD, demotion));
+        if (!capabilities_is_kafka(&mirror->from))
+            copy_hint(job,
+                      "this cluster has taken over; to make the other one its standby, run `%s`",
+                      mirror_command(mirror, REMEDY_BACKWARD, demotion));
+        else
+            copy_hint(job, "this cluster has taken over, so its mirror is no longer needed");
         return;
     case TAKEOVER_BY_SOURCE:
         copy_hint(job, "the source has taken over; to make this cluster its standby, run `%s`",
@@ -325,6 +330,14 @@ static void print_access(struct mirror *mirror)
                   remedies_run(mirror));
 }
 
+const char *remedies_import_users(struct mirror *mirror)
+{
+    return sasl_string(sasl_format(
+        &mirror->arena,
+        "to keep the passwords, save the output of `kafka-configs.sh --zookeeper HOST:PORT --describe --entity-type users` in a file, and run `%s`",
+        remedies_here(mirror, "user import FILE")));
+}
+
 static void print_users(struct mirror *mirror)
 {
     const struct leftovers *found = &mirror->leftovers;
@@ -341,6 +354,8 @@ static void print_users(struct mirror *mirror)
     if (MAX(found->missing_users.count, found->extra_users.count) > NAMED_MAX)
         copy_warn(mirror->job, "in all, %u users are missing here, and %u only exist here",
                   found->missing_users.count, found->extra_users.count);
+    if (found->missing_users.count > 0 && capabilities_has_zookeeper(&mirror->from))
+        copy_hint(mirror->job, "%s", remedies_import_users(mirror));
     if (found->missing_users.count + found->extra_users.count > 0)
         copy_hint(mirror->job, "to leave a user out, run `%s --exclude-user NAME`",
                   remedies_run(mirror));

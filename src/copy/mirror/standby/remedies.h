@@ -26,6 +26,9 @@ const char *remedies_demote(struct mirror *mirror,
 /* `dohle mirror run` with the mirror's options, as far as they are known. */
 const char *remedies_run(struct mirror *mirror);
 
+/* The advice for missing users of a source that has ZooKeeper. */
+const char *remedies_import_users(struct mirror *mirror);
+
 /* Prints hints for the first few topics that need the operator. */
 void remedies_print(struct mirror *mirror);
 

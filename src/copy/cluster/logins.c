@@ -1,0 +1,90 @@
+/* logins.c - see logins.h. */
+#include "copy/cluster/logins.h"
+
+#include <stdlib.h>
+
+#include "base/sort.h"
+#include "copy/cluster/capabilities.h"
+#include "copy/selection.h"
+#include "gen/describe_user_scram_credentials_request.h"
+#include "gen/describe_user_scram_credentials_response.h"
+#include "security/sasl/text.h"
+
+static int compare_logins(const void *a, const void *b)
+{
+    return view_compare(((const struct login *)a)->user, ((const struct login *)b)->user);
+}
+
+static int hex_digit(uint8_t c)
+{
+    if (c >= '0' && c <= '9') return c - '0';
+    return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
+}
+
+static struct view percent_decoded(struct arena *arena, struct view name)
+{
+    uint8_t *out = backup_get(arena, (size_t)name.size + 1);
+    uint32_t size = 0;
+    for (uint32_t i = 0; i < name.size; i++) {
+        bool is_escape = name.data[i] == '%' && i + 2 < name.size &&
+                         hex_digit(name.data[i + 1]) >= 0 && hex_digit(name.data[i + 2]) >= 0;
+        out[size++] =
+            is_escape ? (uint8_t)(hex_digit(name.data[i + 1]) * 16 + hex_digit(name.data[i + 2]))
+                      : name.data[i];
+        if (is_escape) i += 2;
+    }
+    return view_of(out, size);
+}
+
+/* Some releases list the percent-encoded names that ZooKeeper has. Those do not find a user under
+ * the name that they have listed. */
+static enum copy_result decode_name(struct brokers *brokers, struct arena *arena, struct view *name)
+{
+    struct describe_user_scram_credentials_request_user_name user = {.name = *name};
+    const struct describe_user_scram_credentials_request request = {.users.items = &user,
+                                                                    .users.count = 1};
+    if (!capabilities_has_zookeeper(brokers) || !sasl_contains(*name, "%")) return COPY_OK;
+    const struct describe_user_scram_credentials_response *response =
+        brokers_ask(brokers, -1, &wire_describe_user_scram_credentials_request, &request, 0);
+    if (response == NULL || response->results.count != 1) return COPY_RETRY;
+    if (response->results.items->error_code == KAFKA_RESOURCE_NOT_FOUND)
+        *name = percent_decoded(arena, *name);
+    return COPY_OK;
+}
+
+enum copy_result logins_read(struct brokers *brokers, struct arena *arena, struct logins *out)
+{
+    const struct describe_user_scram_credentials_request request = {0}; /* See users_describe(). */
+    *out = (struct logins){.is_hidden = true};
+    if (!capabilities_lists_users(brokers)) return COPY_OK;
+    const struct describe_user_scram_credentials_response *response =
+        brokers_ask(brokers, -1, &wire_describe_user_scram_credentials_request, &request, 0);
+    if (response == NULL) return COPY_RETRY;
+    out->is_hidden = response->error_code != KAFKA_NONE;
+    backup_foreach (in, response->results) {
+        struct login login = {.user = backup_copy(arena, in->user)};
+        backup_foreach (credential, in->credential_infos)
+            login.mechanisms |= 1U << (credential->mechanism & 7);
+        *BACKUP_ADD(arena, out->list) = login;
+    }
+    uint32_t count = 0;
+    backup_foreach (login, out->list) {
+        enum copy_result result = decode_name(brokers, arena, &login->user);
+        if (result != COPY_OK) return result;
+        if (!selection_matches(&brokers->job->options.exclude_user, login->user))
+            out->list.items[count++] = *login;
+    }
+    out->list.count = count;
+    sort_items(out->list.items, out->list.count, sizeof(struct login), compare_logins);
+    return COPY_OK;
+}
+
+uint32_t logins_mechanisms_of(const struct logins *logins, struct view user)
+{
+    const struct login same = {.user = user};
+    const struct login *found =
+        logins->list.count == 0
+            ? NULL
+            : bsearch(&same, logins->list.items, logins->list.count, sizeof(same), compare_logins);
+    return found == NULL ? 0 : found->mechanisms;
+}
