@@ -2,6 +2,8 @@
 #include "cli/client/metrics_file.h"
 #include "cli/mirror/mirror_command.h"
 #include "cli/stop.h"
+#include "copy/cluster/capabilities.h"
+#include "copy/mirror/preview/preview.h"
 #include "copy/mirror/run.h"
 
 #define INTERVAL_SECONDS 10
@@ -49,6 +51,7 @@ static int run_on(struct cli *cli, struct mirror *mirror)
     int code = cli_integer(cli, "interval", (struct cli_range){1, 3600}, &seconds);
     if (code == CLI_OK) code = mirror_prepare_copy(mirror);
     if (code != CLI_OK) return code;
+    if (cli_has(cli, "dry-run")) return preview_run(mirror);
     if (seconds > 0) {
         cli_stop_catch();
         cli_stop_accept_sigterm();
@@ -69,6 +72,7 @@ static const struct cli_option options[] = {
     MIRROR_OPTIONS,
     MIRROR_COPY_OPTIONS,
     CLI_FLAG("once", 0, "Copy what the source has now, and exit."),
+    CLI_FLAG("dry-run", 'n', "Change nothing, and print what would not carry over."),
     CLI_OPTION("interval",
                0,
                "SECONDS",
@@ -81,12 +85,14 @@ extern const struct cli_command command_mirror_run;
 const struct cli_command command_mirror_run = {
     .name = "mirror run",
     .summary = "keep read-only copies of another cluster's topics",
-    .arguments = "--from HOST:PORT [--topic NAME] [--once]",
+    .arguments = "--from HOST:PORT [--topic NAME] [--once] [--dry-run]",
     .about =
         "Copies records with their offsets, and follows new topics, partitions, configs and group "
         "offsets until it is stopped. Without --topic and --rename, it also copies ACLs and quotas. "
         "It only reads from the source. See docs/mirror.md.",
     .options = options,
     .run = run,
-    .examples = "dohle mirror run --from prod:9092 -b standby:9092",
+    .examples = "dohle mirror run --from prod:9092 -b standby:9092\n"
+                "# First see which users, quotas and configs would not carry over.\n"
+                "dohle mirror run --dry-run --from prod:9092 -b standby:9092",
 };

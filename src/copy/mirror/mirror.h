@@ -134,6 +134,7 @@ struct mirror {
     bool sets_configs;      /* It is `dohle mirror run`. */
     int64_t inspected_ms;   /* Of the last differences_inspect(); monotonic. 0: none was made. */
     uint32_t hidden;        /* The differences that it has found for all topics. */
+    bool is_dry_run;        /* A survey does not make the cluster create its offsets topic. */
     bool is_demotion;       /* A survey reads `reverse` in any case. */
     bool is_forced;         /* A survey does without checkpoints whose partition is offline. */
 };
@@ -165,6 +166,10 @@ bool mirror_is_of_source(const struct mirror *mirror, const struct mirror_topic 
 
 /* Both continue after a topic that fails. What is created gives COPY_RETRY, for a new survey. */
 MUST_USE enum copy_result mirror_create_topics(struct mirror *mirror);
+
+/* Whether this cluster would create the copy of a topic. It changes nothing. */
+MUST_USE enum copy_result mirror_validate_topic(struct mirror *mirror,
+                                                const struct mirror_topic *topic);
 
 /* Makes a new topic MIRROR_HIDDEN if the destination's ACLs hide it from this user. */
 MUST_USE enum copy_result mirror_find_denied(struct mirror *mirror);

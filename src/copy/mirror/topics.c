@@ -202,8 +202,11 @@ enum copy_result mirror_survey(struct mirror *mirror)
         return COPY_FAILED;
     sort_out_renamed(mirror);
     result = find_hidden(mirror);
-    if (result == COPY_OK && mirror->topics.count > 0) result = mirror_read_checkpoints(mirror);
-    if (result == COPY_OK && has_been_source(mirror))
+    bool may_read = !mirror->is_dry_run ||
+                    talk_find_topic(&mirror->to.talk, VIEW("__consumer_offsets")) != NULL;
+    if (result == COPY_OK && mirror->topics.count > 0 && may_read)
+        result = mirror_read_checkpoints(mirror);
+    if (result == COPY_OK && has_been_source(mirror) && !mirror->is_dry_run)
         result = mirror_of_source(
             mirror, mirror_peek_checkpoints(&mirror->from, &mirror->arena, &mirror->reverse));
     if (result != COPY_OK) return result;
@@ -221,7 +224,7 @@ static struct backup_topic wanted_topic(struct mirror *mirror, const struct mirr
     struct backup_topic wanted = *topic->source;
     wanted.configs = (backup_pairs){0};
     backup_foreach (config, topic->source->configs)
-        if (topic->local == NULL || restore_config_applies(config))
+        if ((topic->local == NULL && !mirror->is_dry_run) || restore_config_applies(config))
             *BACKUP_ADD(&mirror->arena, wanted.configs) = *config;
     int code = restore_configure_topic(mirror->job, &mirror->arena, &wanted);
     assert(code == JOB_OK); /* mirror_prepare_copy() has checked the options. */
@@ -283,6 +286,12 @@ static enum copy_result create_topic(struct mirror *mirror, struct mirror_topic 
     struct backup_topic wanted = wanted_topic(mirror, topic);
     if (topic->local == NULL) return restore_create_topic(&mirror->to, &mirror->arena, &wanted);
     return topic->lacks_partitions ? add_partitions(&mirror->to, &wanted) : adopt(mirror, topic);
+}
+
+enum copy_result mirror_validate_topic(struct mirror *mirror, const struct mirror_topic *topic)
+{
+    struct backup_topic wanted = wanted_topic(mirror, topic);
+    return restore_validate_topic(&mirror->to, &mirror->arena, &wanted);
 }
 
 enum copy_result mirror_create_topics(struct mirror *mirror)

@@ -138,6 +138,11 @@ MUST_USE enum copy_result restore_create_topic(struct brokers *brokers,
                                                struct arena *arena,
                                                struct backup_topic *topic);
 
+/* Changes only the topic, which gets the source's defaults as configs where they differ here. */
+MUST_USE enum copy_result restore_validate_topic(struct brokers *brokers,
+                                                 struct arena *arena,
+                                                 struct backup_topic *topic);
+
 /* Raises the partition count of the topic's `target` to its own. The metadata may lag. */
 MUST_USE enum copy_result restore_add_partitions(struct brokers *brokers,
                                                  const struct backup_topic *topic);

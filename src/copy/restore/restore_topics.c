@@ -227,6 +227,15 @@ enum copy_result restore_create_topic(struct brokers *brokers,
     return result == COPY_OK ? create(brokers, arena, topic, CREATION_EXECUTE) : result;
 }
 
+/* The second request also has the defaults that the first has added. */
+enum copy_result restore_validate_topic(struct brokers *brokers,
+                                        struct arena *arena,
+                                        struct backup_topic *topic)
+{
+    enum copy_result result = create(brokers, arena, topic, CREATION_VALIDATE);
+    return result == COPY_OK ? create(brokers, arena, topic, CREATION_VALIDATE) : result;
+}
+
 enum copy_result restore_add_partitions(struct brokers *brokers, const struct backup_topic *topic)
 {
     struct create_partitions_request_create_partitions_topic wanted = {

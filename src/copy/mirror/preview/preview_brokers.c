@@ -1,0 +1,123 @@
+/* preview_brokers.c - the broker configs of preview.h. It compares one broker of each cluster. */
+#include "copy/mirror/preview/preview_parts.h"
+#include "core/config.h"
+#include "gen/describe_configs_request.h"
+#include "security/sasl/text.h"
+
+#define RESOURCE_BROKER 4
+#define SOURCE_DEFAULT  5
+
+/* Those that applications notice. Listeners, files and threads belong to each cluster. */
+static const char *const compared[] = {
+    "alter.config.policy.class.name",
+    "auto.create.topics.enable",
+    "compression.type",
+    "create.topic.policy.class.name",
+    "default.replication.factor",
+    "delete.topic.enable",
+    "group.max.session.timeout.ms",
+    "group.max.size",
+    "group.min.session.timeout.ms",
+    "log.cleaner.delete.retention.ms",
+    "log.cleaner.min.compaction.lag.ms",
+    "log.cleanup.policy",
+    "log.message.timestamp.type",
+    "log.retention.bytes",
+    "log.roll.hours",
+    "log.roll.ms",
+    "log.segment.bytes",
+    "message.max.bytes",
+    "min.insync.replicas",
+    "num.partitions",
+    "offset.metadata.max.bytes",
+    "offsets.retention.minutes",
+    "principal.builder.class",
+    "quota.consumer.default",
+    "quota.producer.default",
+    "sasl.enabled.mechanisms",
+    "sasl.kerberos.principal.to.local.rules",
+    "ssl.principal.mapping.rules",
+    "transaction.max.timeout.ms",
+    "transactional.id.expiration.ms",
+    "unclean.leader.election.enable",
+};
+
+/* `*out` is valid until the next request to the cluster, and NULL if this user may not read it. */
+static enum copy_result describe(struct brokers *brokers, const topic_configs **out)
+{
+    int32_t id = brokers->talk.metadata->brokers.items->node_id;
+    struct describe_configs_request_describe_configs_resource resource = {
+        RESOURCE_BROKER, sasl_format(&brokers->talk.arena, "%d", id),
+        .configuration_keys.count = -1};
+    struct describe_configs_request request = {.resources.items = &resource, .resources.count = 1};
+    const struct describe_configs_response *response =
+        brokers_ask(brokers, id, &wire_describe_configs_request, &request, 4);
+    if (response == NULL || response->results.count != 1) return COPY_RETRY;
+    *out = response->results.items->error_code == KAFKA_NONE ? response->results.items : NULL;
+    return COPY_OK;
+}
+
+static bool is_set(const topic_configs *configs, const char *name)
+{
+    backup_foreach (config, configs->configs)
+        if (view_is(config->name, name))
+            return config->config_source != SOURCE_DEFAULT && !config->value.null;
+    return false;
+}
+
+/* The first of three configs that has a value counts. -1: no limit. */
+static int64_t retention_ms_of(const topic_configs *configs)
+{
+    static const struct {
+        const char *name;
+        int64_t unit_ms;
+    } units[] = {
+        {"log.retention.ms",      1      },
+        {"log.retention.minutes", 60000  },
+        {"log.retention.hours",   3600000}
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(units); i++) {
+        int64_t value = 0;
+        if (config_parse_int64(brokers_config(configs, view_of_string(units[i].name)), &value))
+            return value < 0 || value > INT64_MAX / units[i].unit_ms ? -1
+                                                                     : value * units[i].unit_ms;
+    }
+    return -1;
+}
+
+static void compare(struct preview *preview, const topic_configs *source, const topic_configs *here)
+{
+    if (retention_ms_of(source) != retention_ms_of(here))
+        preview_add(
+            preview,
+            "broker config log.retention.ms: %lld in the source, %lld here; the copies keep their retention, but new topics get this cluster's",
+            (long long)retention_ms_of(source), (long long)retention_ms_of(here));
+    for (size_t i = 0; i < ARRAY_SIZE(compared); i++) {
+        struct view wanted = brokers_config(source, view_of_string(compared[i]));
+        struct view found = brokers_config(here, view_of_string(compared[i]));
+        if (wanted.null || view_equal(wanted, found) ||
+            !(is_set(source, compared[i]) || is_set(here, compared[i])))
+            continue;
+        preview_add(preview, "broker config %s: %.*s in the source, %.*s here", compared[i],
+                    BACKUP_TEXT(wanted), BACKUP_TEXT(found.null ? VIEW("none") : found));
+    }
+}
+
+enum copy_result preview_broker_configs(struct preview *preview)
+{
+    struct mirror *mirror = preview->mirror;
+    const topic_configs *source = NULL;
+    const topic_configs *here = NULL;
+    enum copy_result result = mirror_of_source(mirror, describe(&mirror->from, &source));
+    if (result == COPY_OK) result = describe(&mirror->to, &here);
+    if (result != COPY_OK) return result;
+    if (source != NULL)
+        preview->zookeeper =
+            backup_copy(&mirror->arena, brokers_config(source, VIEW("zookeeper.connect")));
+    if (source != NULL && here != NULL)
+        compare(preview, source, here);
+    else
+        preview_add(preview, "broker configs: not visible to this user in %s",
+                    source == NULL ? "the source" : "this cluster");
+    return COPY_OK;
+}
