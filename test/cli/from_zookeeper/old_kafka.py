@@ -87,4 +87,10 @@ class OldKafka(contextlib.ExitStack):
                               text=True).stdout
 
     def add_user(self, name, password, *configs):
-        self.kafka_configs("--alter", "--entity-type", "users", "--entity-name", name, "--add-config", ",".join([f"{MECHANISM}=[password={password}]", *configs]))
+        """`configs` are quotas, such as "producer_byte_rate=1000". From 3.0 on, the tool no longer writes those to ZooKeeper."""
+        credential, by_tool = f"{MECHANISM}=[password={password}]", number_of(self.version) < (3, 0)
+        self.kafka_configs("--alter", "--entity-type", "users", "--entity-name", name, "--add-config", ",".join([credential, *configs * by_tool]))
+        if configs and not by_tool:
+            changes = [{"Key": key, "Value": float(value)} for key, value in (config.split("=") for config in configs)]
+            request = {"Entries": [{"Entity": [{"EntityType": "user", "EntityName": name}], "Ops": changes}]}
+            assert ask(self, "AlterClientQuotas", 0, request)["Entries"][0]["ErrorCode"] == 0
