@@ -32,6 +32,20 @@ bool mirror_is_of_source(const struct mirror *mirror, const struct mirror_topic 
            view_equal(sasl_until(&id, '/'), mirror->source.cluster_id);
 }
 
+/* A source without ids is identified by its name, unless the copy has the same one. */
+static struct view restore_id_of(struct mirror *mirror,
+                                 const struct backup_topic *source,
+                                 bool is_renamed)
+{
+    char id[UUID_BASE64_BYTES + 1] = "";
+    uuid_to_base64(source->id, id);
+    struct view topic = is_renamed && uuid_is_zero(source->id)
+                            ? sasl_format(&mirror->arena, "name:%.*s", SASL_ARG(source->name))
+                            : view_of_string(id);
+    return sasl_format(&mirror->arena, RESTORE_MIRROR_PREFIX "%.*s/%.*s",
+                       SASL_ARG(mirror->source.cluster_id), SASL_ARG(topic));
+}
+
 static void add_topic(struct mirror *mirror, struct view name, struct backup_topic *source)
 {
     struct arena *arena = &mirror->arena;
@@ -40,15 +54,13 @@ static void add_topic(struct mirror *mirror, struct view name, struct backup_top
     if (topic.source != NULL && backup_config(topic.source, RESTORE_CONFIG).size > 0)
         topic.source = NULL;
     if (topic.source != NULL) {
-        char id[UUID_BASE64_BYTES + 1] = "";
-        uuid_to_base64(topic.source->id, id);
-        backup_set(arena, &topic.source->configs, VIEW(RESTORE_CONFIG),
-                   sasl_format(arena, RESTORE_MIRROR_PREFIX "%.*s/%s",
-                               SASL_ARG(mirror->source.cluster_id), id));
-        if (topic.local != NULL &&
-            view_equal(own_state_source_id(topic.local), own_state_source_id(topic.source)))
-            backup_set(arena, &topic.source->configs, VIEW(RESTORE_CONFIG),
-                       backup_config(topic.local, RESTORE_CONFIG));
+        struct view id = restore_id_of(mirror, topic.source, !view_equal(name, topic.source->name));
+        struct view stored = topic.local == NULL ? VIEW_EMPTY : own_state_source_id(topic.local);
+        /* Release 0.6.0 stores no name. */
+        if (stored.size > 0 && (view_equal(stored, id) ||
+                                view_equal(stored, restore_id_of(mirror, topic.source, false))))
+            id = backup_config(topic.local, RESTORE_CONFIG);
+        backup_set(arena, &topic.source->configs, VIEW(RESTORE_CONFIG), id);
         if (arena->failed) backup_out_of_memory();
     }
     topic.state = state_of(topic.source, topic.local);
@@ -103,9 +115,14 @@ static struct mirror_topic *find_original(const struct mirror *mirror,
                                           const struct mirror_topic *copy)
 {
     if (copy->state != MIRROR_NO_SOURCE) return NULL;
+    struct view id = own_state_source_id(copy->local);
+    struct view name = id;
+    (void)sasl_until(&name, ':');
     backup_foreach (topic, mirror->topics)
-        if (topic->source != NULL && !uuid_is_zero(topic->source->id) &&
-            view_equal(own_state_source_id(copy->local), own_state_source_id(topic->source)))
+        if (topic->source != NULL &&
+            (uuid_is_zero(topic->source->id)
+                 ? view_equal(name, topic->source->name) && mirror_is_of_source(mirror, copy)
+                 : view_equal(id, own_state_source_id(topic->source))))
             return topic;
     return NULL;
 }

@@ -297,6 +297,17 @@ def test_a_backup_copies_a_recreated_topic_from_its_start(kafka, node, topic, ki
     assert client.values(node, topic) == [b"new"] * count
 
 
+def test_a_drill_leaves_the_standby_ready(kafka, node):
+    options = "--once", "--skip", "users"
+    drill = "--once", "--topic", "orders", "--rename", "orders=drill.orders", "--skip", "groups"
+    mirror("run", kafka, node, *options)
+    for _ in range(2):
+        mirror("run", kafka, node, *drill)
+    mirror("run", kafka, node, *options)
+    assert "deleted" not in mirror("status", kafka, node, "--max-lag", 300)
+    assert client.records(node, "drill.orders") == client.records(kafka, "orders")
+
+
 def test_there_is_no_way_back_to_kafka(kafka, node):
     archive = new_archive()
     mirror("run", kafka, node, "--once")
