@@ -449,10 +449,11 @@ static void stop_partition(struct mirror *mirror,
     topic->partitions[index].equal_ms = -1;
 }
 
-/* A running stream is compared only if its copy has grown. */
+/* A running stream is compared only if its copy has grown, or is about to get other configs. */
 static void add_oldest(struct comparison *comparison,
                        const struct mirror_topic *topic,
-                       const struct backup_partition *partition)
+                       const struct backup_partition *partition,
+                       bool has_new_configs)
 {
     struct arena *step = &comparison->mirror->to.talk.arena;
     int32_t index = backup_index(topic->source, partition);
@@ -461,7 +462,7 @@ static void add_oldest(struct comparison *comparison,
     if (partition->stop != BACKUP_RUNNING || partition->start < 0 ||
         topic->local->partitions.items[index].start < 0 ||
         search.low >= MIN(search.high, partition->source.goal) ||
-        (stream != NULL && stream->compared_end == search.high))
+        (stream != NULL && stream->compared_end == search.high && !has_new_configs))
         return;
     *BACKUP_ADD(step, comparison->last) = search;
     *BACKUP_ADD(step, comparison->source) =
@@ -473,9 +474,13 @@ static void add_oldest(struct comparison *comparison,
 static enum copy_result compare_oldest(struct mirror *mirror)
 {
     struct comparison all = {.mirror = mirror};
-    backup_foreach (topic, mirror->topics)
-        for (uint32_t i = 0; mirror_lacks_id(topic) && i < topic->source->partitions.count; i++)
-            add_oldest(&all, topic, &topic->source->partitions.items[i]);
+    backup_foreach (topic, mirror->topics) {
+        if (!mirror_lacks_id(topic)) continue;
+        bool has_new_configs =
+            mirror->sets_configs && mirror_config_changes(mirror, topic).count > 0;
+        backup_foreach (partition, topic->source->partitions)
+            add_oldest(&all, topic, partition, has_new_configs);
+    }
     if (all.last.count == 0) return COPY_OK;
     enum copy_result result = probe_both(&all, &all.last, &all.source, &all.local);
     for (uint32_t i = 0; i < all.last.count; i++) {

@@ -228,20 +228,22 @@ def test_a_mirror_stops_at_a_topic_that_was_recreated_while_it_did_not_run(kafka
     assert client.records(node, topic) == client.records(kafka, topic) and client.configs(node, topic)["retention.ms"] == "60000"
 
 
-@pytest.mark.parametrize("kind", ["v1", "v2"])
-def test_a_running_mirror_stops_at_a_topic_that_was_recreated_between_two_fetches(kafka, node, topic, kind):
+@pytest.mark.parametrize(("kind", "count", "configs"), [("v1", 20, {}), ("v2", 20, {}), ("v2", 1, {"retention.ms": 60000})])
+def test_a_running_mirror_stops_at_a_topic_that_was_recreated_between_two_fetches(kafka, node, topic, kind, count, configs):
     client.create(kafka, topic, 1, format_of(kind))
     client.write(kafka, topic, b"old")
     with running("mirror", "run", "--from", kafka.address, "-b", node.address, "--topic", topic, "--interval", 1) as process:
         assert any(line.startswith("mirrored:") for line in process.stdout)
+        until(lambda: "ready for a failover" in run_dohle("mirror", "status", "-b", node.address).stdout, "a ready standby")
+        time.sleep(2)  # A survey must have compared the running stream.
         process.send_signal(signal.SIGSTOP)
         time.sleep(1)  # The fetch that is in flight must end before the deletion.
-        recreate(kafka, topic, [b"new"] * 20, 1, format_of(kind))
+        recreate(kafka, topic, [b"new"] * count, 1, format_of(kind) | configs)
         process.send_signal(signal.SIGCONT)
         until(lambda: re.search("has stopped|recreated", run_dohle("mirror", "status", "-b", node.address).stderr), "the topic to stop", 40)
     mirror("run", kafka, node, "--once", "--topic", topic, status=1)
     mirror("promote", kafka, node, "--yes", status=1)
-    assert client.values(node, topic)[0] == b"old"
+    assert client.values(node, topic)[0] == b"old" and client.configs(node, topic)["retention.ms"] == str(YEAR_MS)
 
 
 @pytest.mark.parametrize("kind", ["v1", "v2"])
