@@ -1,6 +1,7 @@
 /* restore_access.c - adds a restore point's ACLs and quotas to those of the cluster. */
 #include "base/map.h"
 #include "broker/security/auth.h"
+#include "copy/cluster/capabilities.h"
 #include "copy/cluster/capture.h"
 #include "copy/cluster/default_access.h"
 #include "copy/cluster/protection.h"
@@ -80,11 +81,6 @@ enum copy_result restore_check_administrator(void *context)
 {
     struct brokers *brokers = context;
     struct describe_cluster_request request = {.include_cluster_authorized_operations = true};
-    if (!talk_offers(&brokers->talk, &wire_describe_cluster_request)) {
-        (void)copy_fail(brokers->job, "%s is not a Dohle cluster; give the address of one with -b",
-                        brokers->talk.config.bootstrap);
-        return COPY_FAILED;
-    }
     const struct describe_cluster_response *response =
         brokers_ask(brokers, -1, &wire_describe_cluster_request, &request, 0);
     if (response == NULL) return COPY_RETRY;
@@ -115,6 +111,11 @@ enum copy_result restore_check_group_denials(struct brokers *brokers,
 enum copy_result restore_check_access(void *context)
 {
     struct restore *restore = context;
+    if (capabilities_is_kafka(&restore->brokers) && restore->state.topics.count > 0) {
+        (void)copy_fail(restore->job, "%s is not a Dohle cluster; give the address of one with -b",
+                        restore->brokers.talk.config.bootstrap);
+        return COPY_FAILED;
+    }
     enum copy_result result = restore_check_administrator(&restore->brokers);
     if (result == COPY_OK) result = drop_existing_quotas(restore);
     if (result != COPY_OK || restore->state.acls.count == 0) return result;
