@@ -26,13 +26,17 @@ def offset(server, topic, partition=0, timestamp=-1, **fields):
     return values_of(accepted(server, *topic_calls.list_offsets(topic, [partition], timestamp, version=3, **fields)), "Offset")[0]
 
 
-def create(server, topic, partitions=1, configs=None):
-    """It waits until an earlier topic of that name is gone."""
+def create(server, topic, partitions=1, wanted=None):
+    """It waits until an earlier topic of that name is gone. The end of that deletion can still remove the new topic's configs from ZooKeeper."""
     def error():
-        return values_of(ask(server, *topic_calls.create(topic, partitions, configs, version=3)), "ErrorCode")[0]
+        return values_of(ask(server, *topic_calls.create(topic, partitions, wanted, version=3)), "ErrorCode")[0]
     until(lambda: error() != TOPIC_EXISTS, f"the deletion of {topic}")
     for partition in range(partitions):
         assert offset(server, topic, partition) == 0
+    found = configs(server, topic)
+    if any(found[name] != str(value) for name, value in (wanted or {}).items()):
+        delete(server, topic)
+        create(server, topic, partitions, wanted)
 
 
 def delete(server, topic):

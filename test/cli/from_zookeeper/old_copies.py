@@ -1,4 +1,5 @@
 """Mirrors and backups of a single broker of Kafka in ZooKeeper mode. A test file imports these cases, and gives them the fixture `version`."""
+import itertools
 import re
 import shlex
 import signal
@@ -16,6 +17,7 @@ YEAR_MS, RETENTION_BYTES = 8760 * 3600000, 1 << 40
 SETTINGS = {**SMALL, "dohle.shards": 1, "authorizer.class.name": AUTHORIZER, "super.users": "User:ANONYMOUS"}
 USERS = ("alice", "bob@example.com")
 REMOVED = {"message.timestamp.difference.max.ms": 3600000, "message.downconversion.enable": "false"}
+NUMBERS = itertools.count()
 FORMATS = {"v0": "0.9.0", "v1": "0.10.2"}
 KEPT = ("retention.ms", "retention.bytes", "cleanup.policy", "max.message.bytes", "message.timestamp.type", "compression.type", "delete.retention.ms")
 
@@ -66,9 +68,9 @@ def empty_node():
 @pytest.fixture(name="topic")
 def own_topic(kafka):
     """The name of a topic that only this case has."""
-    yield "own"
-    if "own" in client.topics(kafka):
-        client.delete(kafka, "own")
+    yield (name := f"own-{next(NUMBERS)}")
+    if name in client.topics(kafka):
+        client.delete(kafka, name)
 
 
 def is_before(kafka, *release):
@@ -300,12 +302,13 @@ def test_a_backup_copies_a_recreated_topic_from_its_start(kafka, node, topic, ki
 
 
 def test_a_drill_leaves_the_standby_ready(kafka, node):
-    options = "--once", "--skip", "users"
+    for name in USERS:
+        add_user(node, name)
     drill = "--once", "--topic", "orders", "--rename", "orders=drill.orders", "--skip", "groups"
-    mirror("run", kafka, node, *options)
+    mirror("run", kafka, node, "--once")
     for _ in range(2):
         mirror("run", kafka, node, *drill)
-    mirror("run", kafka, node, *options)
+    mirror("run", kafka, node, "--once")
     assert "deleted" not in mirror("status", kafka, node, "--max-lag", 300)
     assert client.records(node, "drill.orders") == client.records(kafka, "orders")
 
@@ -320,4 +323,4 @@ def test_there_is_no_way_back_to_kafka(kafka, node):
     mirror("promote", kafka, node, "--yes")
     assert "demote" not in mirror("run", kafka, node, "--once", status=1)
     backup(archive, node)
-    assert "Dohle" in restore(archive, kafka, "--rename", "*=back.*", status=1)
+    assert "is not a Dohle cluster" in restore(archive, kafka, "--rename", "*=back.*", status=1)
