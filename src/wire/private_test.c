@@ -20,6 +20,7 @@
 #include "gen/tags/handover_offer.h"
 #include "gen/tags/heal_fetch.h"
 #include "gen/tags/heal_set_aside.h"
+#include "gen/tags/imported_credential.h"
 #include "gen/tags/least_epoch.h"
 #include "gen/tags/log_position.h"
 #include "gen/tags/login_groups.h"
@@ -276,6 +277,8 @@ static void stored_values_have_the_released_bytes(void **state)
                                  .retention_ms = INT64_MAX,
                                  .retention_bytes = INT64_MIN},
           "944e17 01 01 00 feffffffffffffffff01 ffffffffffffffffff01", "23+");
+    check(&wire_private_imported_credential, &(struct imported_credential){4096, VIEW("ab")},
+          "e84e06 00001000 6162", "4+");
     check(&wire_private_stored_defaults,
           &(struct stored_defaults){.retention_ms = 1, .retention_bytes = -1},
           "9a4e10 0000000000000001 ffffffffffffffff", "16+");

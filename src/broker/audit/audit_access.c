@@ -16,6 +16,7 @@
 #include "gen/expire_delegation_token_response.h"
 #include "gen/renew_delegation_token_request.h"
 #include "gen/renew_delegation_token_response.h"
+#include "gen/tags/imported_credential.h"
 #include "security/sasl/crypto.h"
 
 /* An ACL, or a filter, in which a null view matches all. */
@@ -120,7 +121,9 @@ void audit_alter_user_scram_credentials(struct audit_writer *w,
     audit_foreach (deletion, in->deletions)
         put_credential(w, deletion->name, "delete", deletion->mechanism);
     audit_foreach (upsertion, in->upsertions)
-        put_credential(w, upsertion->name, "set", upsertion->mechanism);
+        put_credential(w, upsertion->name,
+                       imported_credential_present(upsertion->tags) ? "import" : "set",
+                       upsertion->mechanism);
 }
 
 /* Renewals name a token only by its secret HMAC. The start of its SHA-256 connects the lines. */

@@ -2,7 +2,8 @@
  *
  * Each user stands for itself and may be named once; what is good of a request is one batch. The
  * records hold what proves a password, made from the salted password by a function of the owner:
- * this folder has no hashes. The salted password itself goes nowhere. */
+ * this folder has no hashes. The salted password itself goes nowhere. An imported credential
+ * already has that form. */
 #include "core/controller/cluster_internal.h"
 
 #include "core/metadata/feature.h"
@@ -10,6 +11,7 @@
 #include "gen/alter_user_scram_credentials_request.h"
 #include "gen/alter_user_scram_credentials_response.h"
 #include "gen/remove_user_scram_credential_record.h"
+#include "gen/tags/imported_credential.h"
 #include "gen/user_scram_credential_record.h"
 
 #define SCRAM_ITERATIONS_MIN 4096
@@ -96,11 +98,17 @@ static enum step_result scram_delete(
     return STEP_DONE;
 }
 
-static struct view scram_iterations(int32_t iterations)
+/* Null: there is none. The keys are null unless the credential is imported. */
+static struct view scram_problem(int8_t mechanism, const struct imported_credential *given)
 {
-    if (iterations < SCRAM_ITERATIONS_MIN) return VIEW("SCRAM iterations must be at least 4096");
-    return iterations > SCRAM_ITERATIONS_MAX ? VIEW("SCRAM iterations must be at most 16384")
-                                             : VIEW_NULL;
+    uint32_t key_bytes = mechanism == CLUSTER_SCRAM_SHA_256 ? 32 : 64;
+    if (given->iterations < SCRAM_ITERATIONS_MIN)
+        return VIEW("SCRAM iterations must be at least 4096");
+    if (given->iterations > SCRAM_ITERATIONS_MAX)
+        return VIEW("SCRAM iterations must be at most 16384");
+    if (!given->keys.null && given->keys.size != 2 * key_bytes)
+        return VIEW("each SCRAM key must be as long as the mechanism's hash");
+    return VIEW_NULL;
 }
 
 static enum step_result scram_upsert(
@@ -109,10 +117,12 @@ static enum step_result scram_upsert(
 {
     struct alter_user_scram_credentials_response_alter_user_scram_credentials_result *result =
         scram_result(s, in->name);
+    struct imported_credential given = {.iterations = in->iterations, .keys = VIEW_NULL};
+    bool imported = imported_credential_read(in->tags, &given);
     result->error_code = scram_check(s, in->name, in->mechanism);
     result->error_message = scram_says(result->error_code);
     if (result->error_code == KAFKA_NONE) {
-        result->error_message = scram_iterations(in->iterations);
+        result->error_message = scram_problem(in->mechanism, &given);
         if (!result->error_message.null) result->error_code = KAFKA_UNACCEPTABLE_CREDENTIAL;
     }
     if (result->error_code != KAFKA_NONE) return STEP_DONE;
@@ -120,14 +130,20 @@ static enum step_result scram_upsert(
     struct user_scram_credential_record *record =
         step_add(s->step, &wire_user_scram_credential_record, 0);
     if (keys == NULL || record == NULL) return STEP_E_MEMORY;
-    s->cluster->options.scram_keys(in->mechanism, in->salted_password, keys);
+    if (imported) {
+        keys->size_bytes = given.keys.size / 2;
+        memcpy(keys->stored, given.keys.data, keys->size_bytes);
+        memcpy(keys->server, given.keys.data + keys->size_bytes, keys->size_bytes);
+    } else {
+        s->cluster->options.scram_keys(in->mechanism, in->salted_password, keys);
+    }
     if (keys->size_bytes == 0) return STEP_E_MEMORY;
     record->name = in->name;
     record->mechanism = in->mechanism;
     record->salt = in->salt;
     record->stored_key = view_of(keys->stored, keys->size_bytes);
     record->server_key = view_of(keys->server, keys->size_bytes);
-    record->iterations = in->iterations;
+    record->iterations = given.iterations;
     return STEP_DONE;
 }
 

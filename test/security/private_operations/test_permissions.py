@@ -44,6 +44,7 @@ CARRIERS = {
     "AlterPartitionRequest.PartitionData": Carrier(3, lambda tags: {"BrokerId": 9, "Topics": [{"Partitions": [{"_tags": tags}]}]}, to_controller=True),
     "AlterReplicaLogDirsRequest": Carrier(2, top_level(Dirs=[{"Topics": [{"Name": "t", "Partitions": [0]}]}])),
     "AlterShareGroupOffsetsRequest": Carrier(0, top_level(GroupId="j", Topics=[{"TopicName": "t", "Partitions": [{}]}])),
+    "AlterUserScramCredentialsRequest.ScramCredentialUpsertion": Carrier(0, lambda tags: {"Upsertions": [{"Name": "u", "_tags": tags}]}),
     "ApiVersionsRequest": Carrier(3, top_level(ClientSoftwareName="test", ClientSoftwareVersion="1")),
     "AssignReplicasToDirsRequest.PartitionData": Carrier(
         0, lambda tags: {"BrokerId": 9, "Directories": [{"Topics": [{"Partitions": [{"_tags": tags}]}]}]}, to_controller=True),
@@ -84,6 +85,7 @@ CASES = {
     "HandoverOffer": (bytes(4), None),
     "HealFetch": (b"", "HealPeer"),
     "HealWanted": (bytes(32), "HealFound"),
+    "ImportedCredential": (bytes(4), None),
     "LeaderCheck": (b"\0", "ReplicaReport"),
     "LeastEpoch": (bytes(4), None),
     "LogPositionRequest": (b"", "LogPosition"),
