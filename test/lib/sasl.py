@@ -17,6 +17,12 @@ MODULES = {
     "GSSAPI": "com.sun.security.auth.module.Krb5LoginModule",
 }
 
+# A line of `kafka-configs.sh --zookeeper --describe` from Kafka 2.0.1. The password is "secret".
+EXPORTED_USER = (
+    "Configs for user-principal 'alice' are SCRAM-SHA-512=salt=MWZ0YTRvZ2ZmdXUyZ3YyY2podm42dG95cW8=,"
+    "stored_key=BlhOp0+15lynjvgqAaI29HZXZkNpuVL/K+v2u0H+HTk9m+wsi91E/tZsqGMaXVcZju02aijKJhhZzlwUOX1VLw==,"
+    "server_key=wqWbwLsTllWoM4fJjD/h9nGzdEb12oZPen+7E26ozNyk47t1E/dcUc/Sm8+c8TYEn3sZZPw0KZj97Om2IveZ+A==,iterations=4096,producer_byte_rate=1000000\n")
+
 
 def jaas(mechanism: str, **options: object) -> str:
     """A value of sasl.jaas.config."""

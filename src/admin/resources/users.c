@@ -1,20 +1,28 @@
 /* users.c - see users.h. */
 #include "admin/resources/users.h"
 
+#include "admin/zookeeper_mode.h"
 #include "gen/alter_user_scram_credentials_request.h"
 #include "gen/alter_user_scram_credentials_response.h"
 #include "gen/describe_user_scram_credentials_request.h"
+#include "gen/tags/imported_credential.h"
 #include "security/sasl/crypto.h"
 #include "security/sasl/text.h"
 #include "text/out.h"
+
+#define KEY_MAX_BYTES 64U /* Of SHA-512. */
 
 const struct describe_user_scram_credentials_response *users_describe(struct talk *talk)
 {
     /* An empty list also means all users. Kafka never responds if it refuses a null one. */
     struct describe_user_scram_credentials_request request = {0};
-    return talk_ask(
+    const struct describe_user_scram_credentials_response *response = talk_ask(
         talk, TALK_ANY,
         &(struct talk_question){&wire_describe_user_scram_credentials_request, &request, 0, NULL});
+    for (int32_t i = 0; response != NULL && i < response->results.count; i++)
+        response->results.items[i].user =
+            zookeeper_mode_user_name(talk, response->results.items[i].user);
+    return response;
 }
 
 typedef struct alter_user_scram_credentials_response alter_response;
@@ -72,6 +80,35 @@ bool users_set_all(struct talk *talk,
 bool users_set(struct talk *talk, const struct users_credential *credential, int16_t *error)
 {
     return users_set_all(talk, credential, 1, error);
+}
+
+bool users_import(struct talk *talk,
+                  const struct user_scram_credential_record *credential,
+                  int16_t *error)
+{
+    uint8_t keys[2 * KEY_MAX_BYTES];
+    uint32_t key_bytes = credential->stored_key.size;
+    assert(key_bytes <= KEY_MAX_BYTES && credential->server_key.size == key_bytes);
+    memcpy(keys, credential->stored_key.data, key_bytes);
+    memcpy(keys + key_bytes, credential->server_key.data, key_bytes);
+    struct imported_credential imported = {credential->iterations, view_of(keys, 2 * key_bytes)};
+    struct alter_user_scram_credentials_request_scram_credential_upsertion upsertion = {
+        .name = credential->name,
+        .mechanism = credential->mechanism,
+        .iterations = -1,
+        .salt = credential->salt,
+        .salted_password = VIEW_EMPTY,
+        .tags = imported_credential_encode(&talk->arena, &imported),
+    };
+    struct alter_user_scram_credentials_request request = {.upsertions.items = &upsertion,
+                                                           .upsertions.count = 1};
+    if (upsertion.tags.null) {
+        talk_report(talk, TALK_ERROR, "out of memory");
+        return false;
+    }
+    const alter_response *response = alter(talk, &request);
+    if (response != NULL) *error = error_of(response, credential->name);
+    return response != NULL;
 }
 
 bool users_delete(struct talk *talk,

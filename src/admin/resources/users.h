@@ -3,6 +3,7 @@
 
 #include "admin/talk.h"
 #include "gen/describe_user_scram_credentials_response.h"
+#include "gen/user_scram_credential_record.h"
 #include "security/sasl/sasl.h"
 
 typedef struct describe_user_scram_credentials_response_describe_user_scram_credentials_result
@@ -23,6 +24,9 @@ MUST_USE const struct describe_user_scram_credentials_response *users_describe(s
 MUST_USE bool users_set(struct talk *talk,
                         const struct users_credential *credential,
                         int16_t *error);
+MUST_USE bool users_import(struct talk *talk,
+                           const struct user_scram_credential_record *credential,
+                           int16_t *error);
 MUST_USE bool users_delete(struct talk *talk,
                            struct view user,
                            enum sasl_mechanism mechanism,

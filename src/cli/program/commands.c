@@ -89,6 +89,7 @@ extern const struct cli_command command_txn_abort;
 extern const struct cli_command command_txn_describe;
 extern const struct cli_command command_txn_list;
 extern const struct cli_command command_user_delete;
+extern const struct cli_command command_user_import;
 extern const struct cli_command command_user_list;
 extern const struct cli_command command_user_set;
 extern const struct cli_command command_user_whoami;
@@ -166,6 +167,7 @@ const struct cli_command *const cli_commands[] = {
     &command_txn_describe,
     &command_txn_abort,
     &command_user_set,
+    &command_user_import,
     &command_user_list,
     &command_user_delete,
     &command_user_whoami,

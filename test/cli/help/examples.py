@@ -8,6 +8,7 @@ import tiering
 from dohle import Node, free_port, until
 from example_shell import SCREEN, Shell
 from nodes import Cluster, wait_for
+from sasl import EXPORTED_USER
 from tier_stores import new_store
 
 SILENT = r"\A\Z"
@@ -144,6 +145,8 @@ def users_acls_and_quotas():
         shell.example("user set", "alice")
         shell.example("user list", "alice")
         shell.example("user delete", "alice")
+        shell.write("users.txt", EXPORTED_USER)
+        shell.example("user import", "imported", "alice")
         shell.example("acl add", "billing", "logs-")
         shell.example("acl list", "User:alice")
         shell.example("user whoami", "User:ANONYMOUS")

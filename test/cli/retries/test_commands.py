@@ -13,6 +13,7 @@ from batches import batch
 from dohle import DOHLE, check_dohle, free_port, run_dohle, until
 from fault_server import Server, started
 from kmsg import Connection
+from sasl import EXPORTED_USER
 
 APIS = json.loads((Path(__file__).resolve().parents[3] / "schema/apis.json").read_text())
 # Group membership is left to librdkafka.
@@ -86,6 +87,8 @@ ROWS = [
     Row("user set ann"),
     Row("user list", "ann"),
     Row("user delete ann", "deleted", unsure=True),
+    Row("user import -", "imported .* alice", data=EXPORTED_USER),
+    Row("user delete alice", "deleted", unsure=True),
     Row("acl add User:ann read topic:t", "added"),
     Row("acl list", r"\A.*User:ann.*\n\Z"),
     Row("topic access t", "User:ann +. +allowed"),

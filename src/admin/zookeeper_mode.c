@@ -1,0 +1,70 @@
+/* zookeeper_mode.c - see zookeeper_mode.h. */
+#include "admin/zookeeper_mode.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+#include "gen/api/keys.h"
+
+#define LEADER_AND_ISR_KEY 4 /* Only a controller that uses ZooKeeper sends it. */
+
+bool zookeeper_mode(const struct talk *talk)
+{
+    return talk->apis[LEADER_AND_ISR_KEY].max > 0;
+}
+
+bool zookeeper_mode_needs_controller(const struct wire_message *request)
+{
+    switch (request->api_key) {
+    case API_CREATE_TOPICS:
+    case API_DELETE_TOPICS:
+    case API_CREATE_PARTITIONS:
+    case API_ELECT_LEADERS:
+    case API_ALTER_PARTITION_REASSIGNMENTS:
+    case API_LIST_PARTITION_REASSIGNMENTS:
+    case API_ALTER_USER_SCRAM_CREDENTIALS:
+    case API_UPDATE_FEATURES: return true;
+    default: return false;
+    }
+}
+
+const char *zookeeper_mode_first_release(const struct wire_message *request)
+{
+    switch (request->api_key) {
+    case API_ELECT_LEADERS: return "2.2";
+    case API_INCREMENTAL_ALTER_CONFIGS: return "2.3";
+    case API_ALTER_PARTITION_REASSIGNMENTS:
+    case API_LIST_PARTITION_REASSIGNMENTS:
+    case API_OFFSET_DELETE: return "2.4";
+    case API_DESCRIBE_CLIENT_QUOTAS:
+    case API_ALTER_CLIENT_QUOTAS: return "2.6";
+    case API_DESCRIBE_USER_SCRAM_CREDENTIALS:
+    case API_ALTER_USER_SCRAM_CREDENTIALS:
+    case API_UPDATE_FEATURES: return "2.7";
+    case API_DESCRIBE_CLUSTER:
+    case API_DESCRIBE_PRODUCERS: return "2.8";
+    case API_DESCRIBE_TRANSACTIONS:
+    case API_LIST_TRANSACTIONS: return "3.0";
+    default: return NULL;
+    }
+}
+
+struct view zookeeper_mode_user_name(struct talk *talk, struct view name)
+{
+    uint8_t *decoded = zookeeper_mode(talk) ? talk_get(talk, name.size + 1) : NULL;
+    uint32_t size = 0;
+    if (decoded == NULL) return name;
+    for (uint32_t at = 0; at < name.size; at++) {
+        const uint8_t *next = name.data + at;
+        if (*next == '%' && at + 2 < name.size && isxdigit(next[1]) && isxdigit(next[2])) {
+            decoded[size++] =
+                (uint8_t)strtol((char[]){(char)next[1], (char)next[2], '\0'}, NULL, 16);
+            at += 2;
+        } else if (isalnum(*next) || *next == '-' || *next == '_' || *next == '.') {
+            decoded[size++] = *next;
+        } else {
+            return name; /* The encoding would have replaced this byte. */
+        }
+    }
+    return view_of(decoded, size);
+}

@@ -1,0 +1,17 @@
+/* zookeeper_mode.h - what a client must do differently with Apache Kafka in ZooKeeper mode. */
+#pragma once
+
+#include "admin/talk.h"
+
+/* Whether `apis` are those of such a broker. */
+bool zookeeper_mode(const struct talk *talk);
+
+/* Whether such a broker refuses the request unless it is the controller. It forwards nothing. */
+bool zookeeper_mode_needs_controller(const struct wire_message *request);
+
+/* The first release of Kafka that has the request in that mode, such as "2.7". NULL: unknown. */
+const char *zookeeper_mode_first_release(const struct wire_message *request);
+
+/* A user's name from DescribeUserScramCredentials, which some releases return with the percent
+ * encoding of ZooKeeper's paths. The result is `name`, or is in the arena. */
+struct view zookeeper_mode_user_name(struct talk *talk, struct view name);

@@ -1,0 +1,168 @@
+/* user_import.c - `dohle user import`: SCRAM credentials from a cluster in ZooKeeper mode. */
+#include "admin/resources/users.h"
+#include "admin/resources/users_export.h"
+#include "cli/client/talk_open.h"
+#include "security/sasl/crypto.h"
+#include "security/sasl/text.h"
+#include "text/json_writer.h"
+
+#define FILE_MAX_BYTES (64U << 20U)
+
+static bool is_replaced(const struct cli *cli, struct view user)
+{
+    int at = 0;
+    for (const char *name; (name = cli_next(cli, "replace", &at)) != NULL;)
+        if (view_is(user, name)) return true;
+    return false;
+}
+
+static bool has_user(const struct describe_user_scram_credentials_response *existing,
+                     struct view user)
+{
+    for (int32_t i = 0; i < existing->results.count; i++)
+        if (view_equal(existing->results.items[i].user, user)) return true;
+    return false;
+}
+
+static void print_result(struct cli *cli,
+                         const struct user_scram_credential_record *credential,
+                         const char *verb)
+{
+    const char *mechanism = sasl_mechanism_name((enum sasl_mechanism)credential->mechanism);
+    if (cli_has(cli, "json")) {
+        JSON_LINE(&cli->out, JSON_STRING("user", credential->name),
+                  JSON_TEXT("mechanism", mechanism), JSON_TEXT("done", verb));
+        return;
+    }
+    out_format(&cli->out, "%s the %s credential of ", verb, mechanism);
+    out_literal(&cli->out, credential->name);
+    out_char(&cli->out, '\n');
+}
+
+/* A credential that no cluster would accept does not hold up the others. */
+static bool is_acceptable(struct cli *cli, const struct user_scram_credential_record *credential)
+{
+    char name[256];
+    const char *problem = users_name_problem(credential->name);
+    if (credential->iterations < SCRAM_ITERATIONS_MIN ||
+        credential->iterations > SCRAM_ITERATIONS_MAX)
+        problem =
+            "the iterations must be from 4096 to 16384; set the password with `dohle user set`";
+    if (problem != NULL)
+        (void)cli_fail(cli, CLI_FAILED, "user \"%s\" was not imported: %s",
+                       say_bytes(credential->name, name, sizeof(name)), problem);
+    return problem == NULL;
+}
+
+static bool import_credential(struct talk *talk,
+                              const struct user_scram_credential_record *credential)
+{
+    char name[256];
+    int16_t error;
+    if (!users_import(talk, credential, &error)) return false;
+    if (error == KAFKA_NONE) return true;
+    (void)talk_fail(talk,
+                    sasl_string(sasl_format(&talk->arena, "user \"%s\"",
+                                            say_bytes(credential->name, name, sizeof(name)))),
+                    error);
+    if (error == KAFKA_UNACCEPTABLE_CREDENTIAL)
+        cli_hint(
+            talk->cli,
+            "importing needs a controller of Dohle 0.7 or later; otherwise set each password with `dohle user set`");
+    return false;
+}
+
+static int import_users(struct talk *talk, const struct users_export *export)
+{
+    struct cli *cli = talk->cli;
+    const struct describe_user_scram_credentials_response *existing = users_describe(talk);
+    if (existing == NULL) return CLI_FAILED;
+    if (existing->error_code != KAFKA_NONE)
+        return talk_fail(talk, "DescribeUserScramCredentials", existing->error_code);
+    int code = CLI_OK;
+    bool skipped = false;
+    for (uint32_t i = 0; i < export->count; i++) {
+        const struct user_scram_credential_record *credential = &export->credentials[i];
+        if (has_user(existing, credential->name) && !is_replaced(cli, credential->name)) {
+            print_result(cli, credential, "skipped");
+            skipped = true;
+        } else if (!is_acceptable(cli, credential)) {
+            code = CLI_FAILED;
+        } else if (import_credential(talk, credential)) {
+            print_result(cli, credential, "imported");
+        } else {
+            return CLI_FAILED;
+        }
+    }
+    if (skipped)
+        cli_warn(
+            cli,
+            "the skipped users already exist, and keep their passwords; to use the file's password for one, add --replace NAME");
+    if (export->quota_count > 0)
+        cli_warn(
+            cli,
+            "the file's quotas are not imported; `dohle mirror` copies those of Kafka 2.6 and later, and `dohle quota set` sets others");
+    return code;
+}
+
+static int check_replaced(struct cli *cli, const struct users_export *export)
+{
+    int at = 0;
+    for (const char *name; (name = cli_next(cli, "replace", &at)) != NULL;) {
+        uint32_t i = 0;
+        while (i < export->count && !view_is(export->credentials[i].name, name))
+            i++;
+        if (i == export->count)
+            return cli_fail(cli, CLI_USAGE, "--replace: the file has no user \"%s\"", name);
+    }
+    return CLI_OK;
+}
+
+static int read_export(struct cli *cli, struct arena *arena, struct users_export *out)
+{
+    const char *path = cli->words[0];
+    size_t room_bytes = 0;
+    struct view text = cli_read_text(cli, path, FILE_MAX_BYTES, &room_bytes);
+    if (text.null) return CLI_FAILED;
+    const char *error = users_export_parse(arena, text, out);
+    mem_put(cli->mem, (void *)(uintptr_t)text.data, room_bytes);
+    if (error == NULL) return check_replaced(cli, out);
+    return out->line > 0 ? cli_fail(cli, CLI_FAILED, "%s:%u: %s", path, out->line, error)
+                         : cli_fail(cli, CLI_FAILED, "%s: %s", path, error);
+}
+
+static int run_import(struct cli *cli)
+{
+    struct arena arena;
+    struct users_export export = {0};
+    arena_init(&arena, cli->mem, 0);
+    int code = read_export(cli, &arena, &export);
+    if (code == CLI_OK) {
+        struct talk talk;
+        code = (int)talk_open(cli, &talk);
+        if (code == CLI_OK) code = import_users(&talk, &export);
+        talk_close(&talk);
+    }
+    arena_free(&arena);
+    return code;
+}
+
+static const struct cli_option options[] = {
+    CLI_OPTION("replace", 0, "NAME", "Import this user even if it exists; may be repeated."),
+    TALK_OPTIONS,
+    CLI_OPTIONS_END,
+};
+
+extern const struct cli_command command_user_import;
+const struct cli_command command_user_import = {
+    .name = "user import",
+    .summary = "import SCRAM users from a cluster in ZooKeeper mode",
+    .arguments = "FILE [--replace NAME] [-b HOST:PORT] [--json]",
+    .about =
+        "FILE has the output of `kafka-configs.sh --zookeeper HOST:2181 --describe --entity-type users`, or is - for standard input. The users keep their passwords. A user who already exists is skipped. Needs Alter on the cluster.",
+    .options = options,
+    .words_min = 1,
+    .words_max = 1,
+    .run = run_import,
+    .examples = "dohle user import users.txt",
+};
