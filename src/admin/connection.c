@@ -5,6 +5,7 @@
 
 #include "admin/retry.h"
 #include "admin/talk_route.h"
+#include "admin/zookeeper_mode.h"
 #include "gen/metadata_request.h"
 
 #define FIRST_ATTEMPT_MS 2000 /* For each of several candidates, in the first round. */
@@ -142,6 +143,20 @@ static void fail_call(struct talk *talk,
     retry_after_failure(talk, call, call->state == TALK_SENT ? RETRY_LOST : cause, problem);
 }
 
+static void fail_lacking(struct talk *talk,
+                         struct talk_connection *connection,
+                         struct talk_call *call)
+{
+    const char *release =
+        zookeeper_mode(talk) ? zookeeper_mode_first_release(call->question.request) : NULL;
+    char reason[100];
+    (void)snprintf(reason, sizeof(reason), "%s%s%s",
+                   dial_result_text(&connection->dial, DIAL_LACKING),
+                   release != NULL ? ", which needs Kafka " : "", release != NULL ? release : "");
+    connection->dial.failure = DIAL_LACKING;
+    fail_call(talk, connection, call, RETRY_IMPOSSIBLE, reason);
+}
+
 static enum retry_cause cause_of(const struct talk_connection *connection)
 {
     const struct dial *dial = &connection->dial;
@@ -260,8 +275,7 @@ static bool begin_writing(struct talk *talk,
                                      call->question.version_max};
     question.version_max = call->progress.version = dial_version(dial, &question);
     if (question.version_max < 0) {
-        dial->failure = DIAL_LACKING;
-        fail_call(talk, connection, call, RETRY_IMPOSSIBLE, dial_result_text(dial, DIAL_LACKING));
+        fail_lacking(talk, connection, call);
     } else if (question.request == NULL ||
                !dial_encode(dial, &question, &connection->frame, &connection->outgoing)) {
         dial->failure = DIAL_DAMAGED;

@@ -69,7 +69,7 @@ static enum reaction classify(const struct talk_call *call)
     bool coordinated = target == TALK_TO_GROUP || target == TALK_TO_TRANSACTION;
     bool eager = target == TALK_TO_LEADER || call->retries_errors;
     switch (call->error) {
-    case KAFKA_NOT_CONTROLLER:
+    case KAFKA_NOT_CONTROLLER: return target == TALK_TO_CONTROLLER ? LOOK_UP : WAIT;
     case KAFKA_COORDINATOR_LOAD_IN_PROGRESS:
     case KAFKA_CONCURRENT_TRANSACTIONS: return WAIT;
     case KAFKA_COORDINATOR_NOT_AVAILABLE: return coordinated ? LOOK_UP : WAIT;

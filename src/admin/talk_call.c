@@ -3,6 +3,7 @@
 
 #include "admin/retry.h"
 #include "admin/talk_route.h"
+#include "admin/zookeeper_mode.h"
 #include "gen/find_coordinator_request.h"
 #include "gen/metadata_request.h"
 
@@ -16,6 +17,9 @@ void talk_start(struct talk *talk, struct talk_call *call)
     while (*at != NULL)
         at = &(*at)->progress.next;
     *at = call;
+    if (call->to.target == TALK_TO_ANY && call->question.request != NULL && zookeeper_mode(talk) &&
+        zookeeper_mode_needs_controller(call->question.request))
+        call->to.target = TALK_TO_CONTROLLER;
     call->state = TALK_PAUSED;
     call->response = NULL;
     call->broker = -1;

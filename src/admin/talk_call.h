@@ -12,8 +12,10 @@ enum talk_target {
     TALK_TO_ANY,
     TALK_TO_BROKER,
     TALK_TO_LEADER,
-    TALK_TO_GROUP,      /* The coordinator of a group. */
-    TALK_TO_TRANSACTION /* The coordinator of a transactional id. */
+    TALK_TO_GROUP,       /* The coordinator of a group. */
+    TALK_TO_TRANSACTION, /* The coordinator of a transactional id. */
+    TALK_TO_CONTROLLER /* talk_start() puts it in place of any broker where ZooKeeper mode needs it.
+                        */
 };
 
 struct talk_destination {

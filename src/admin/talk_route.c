@@ -196,7 +196,8 @@ void talk_route_forget(struct talk *talk, struct talk_destination to)
 {
     /* Leaders move together, and acks=0 has no error for each partition. */
     if (to.target == TALK_TO_LEADER) talk->leader_generation++;
-    if (to.target == TALK_TO_GROUP || to.target == TALK_TO_TRANSACTION)
+    if (to.target == TALK_TO_GROUP || to.target == TALK_TO_TRANSACTION ||
+        to.target == TALK_TO_CONTROLLER)
         talk_learn_route(talk, to, -1);
 }
 
@@ -238,7 +239,7 @@ void talk_route_begin_lookup(struct talk *talk, struct talk_call *call)
         lookup->topic.name = call->to.key;
         lookup->metadata.topics.items = &lookup->topic;
         lookup->metadata.topics.count = by_name ? 1 : -1;
-    } else {
+    } else if (call->to.target != TALK_TO_CONTROLLER) {
         lookup->call.attempts_max = call->attempts_max;
         lookup->find.key = call->to.key;
         lookup->find.key_type = (int8_t)(call->to.target == TALK_TO_TRANSACTION);
@@ -297,6 +298,17 @@ static int16_t take_coordinator(struct talk *talk,
     return KAFKA_NONE;
 }
 
+static int16_t take_controller(struct talk *talk,
+                               struct talk_call *call,
+                               const struct metadata_response *response)
+{
+    if (response->controller_id < 0) return KAFKA_NOT_CONTROLLER;
+    call->broker = response->controller_id;
+    learn_brokers(talk, response);
+    talk_learn_route(talk, call->to, response->controller_id);
+    return KAFKA_NONE;
+}
+
 bool talk_route_end_lookup(struct talk *talk, struct talk_call *call)
 {
     const struct talk_call *lookup = &call->progress.lookup->call;
@@ -312,6 +324,8 @@ bool talk_route_end_lookup(struct talk *talk, struct talk_call *call)
     } else {
         if (target == TALK_TO_LEADER)
             error = take_leaders(talk, call, response);
+        else if (target == TALK_TO_CONTROLLER)
+            error = take_controller(talk, call, response);
         else
             error = take_coordinator(talk, call, response);
         (void)snprintf(problem, sizeof(problem), "%s%s: %s",

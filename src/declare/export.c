@@ -4,10 +4,13 @@
 #include <yaml.h>
 
 #include "admin/tasks/topic_guard.h"
+#include "admin/zookeeper_mode.h"
 #include "core/acl/acl.h"
 #include "core/config.h"
 #include "declare/document.h"
 #include "declare/steps.h"
+#include "gen/describe_client_quotas_request.h"
+#include "gen/describe_user_scram_credentials_request.h"
 
 struct exporter {
     struct declare_plan plan; /* Only for reading the cluster. */
@@ -146,8 +149,14 @@ static void put_topic(struct exporter *e, const struct topics_result *found)
     put_pair(e, VIEW("replicas"), declare_number(plan, replicas.lowest));
     if (configs.count > 0) {
         begin_mapping(e, VIEW("config"), YAML_BLOCK_MAPPING_STYLE);
-        declare_foreach (config, configs)
+        declare_foreach (config, configs) {
             put_pair(e, config->name, config->value);
+            if (zookeeper_mode(plan->talk) && config_find(CONFIG_TOPIC, config->name) == NULL)
+                declare_notice(
+                    plan, DECLARE_NO_PLACE,
+                    "topic \"%.*s\" has %.*s, which Kafka 4 and Dohle do not know; remove it from the file before you apply it there",
+                    SASL_ARG(found->name), SASL_ARG(config->name));
+        }
         end_mapping(e);
     }
     end_mapping(e);
@@ -259,9 +268,20 @@ static void put_schemas(struct exporter *e)
 
 /* ---- users, quotas and ACLs ------------------------------------------------------------------ */
 
+/* An old release of Kafka cannot list them, which does not mean that it has none. */
+static bool is_visible(struct exporter *e, const struct wire_message *request, const char *what)
+{
+    if (talk_offers(e->plan.talk, request) || !zookeeper_mode(e->plan.talk)) return true;
+    declare_notice(&e->plan, DECLARE_NO_PLACE,
+                   "the %s are left out, because they are not visible before Kafka %s", what,
+                   zookeeper_mode_first_release(request));
+    return false;
+}
+
 static void put_users(struct exporter *e)
 {
-    if (!exports_all(e)) return;
+    if (!exports_all(e) || !is_visible(e, &wire_describe_user_scram_credentials_request, "users"))
+        return;
     declare_users users = declare_fetch_users(&e->plan);
     if (users.count == 0) return;
     begin_mapping(e, VIEW("users"), YAML_BLOCK_MAPPING_STYLE);
@@ -277,7 +297,7 @@ static void put_users(struct exporter *e)
 
 static void put_quotas(struct exporter *e)
 {
-    if (!exports_all(e)) return;
+    if (!exports_all(e) || !is_visible(e, &wire_describe_client_quotas_request, "quotas")) return;
     declare_quotas quotas = declare_fetch_quotas(&e->plan, DECLARE_REQUIRED);
     if (quotas.count == 0) return;
     begin_sequence(e, VIEW("quotas"));

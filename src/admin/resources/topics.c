@@ -1,6 +1,10 @@
 /* topics.c - see topics.h. */
 #include "admin/resources/topics.h"
 
+#include <stdio.h>
+
+#include "admin/zookeeper_mode.h"
+#include "core/config.h"
 #include "gen/create_partitions_response.h"
 #include "gen/delete_topics_request.h"
 #include "gen/delete_topics_response.h"
@@ -12,6 +16,7 @@
 #define DELETE_TOPICS_VERSION     4
 #define CREATE_PARTITIONS_VERSION 2
 
+#define DEFAULTS_VERSION     4
 #define DELETE_BY_ID_VERSION 6
 #define THROTTLE_PAUSE_MS    100
 
@@ -53,12 +58,50 @@ static const void *request_any(struct talk *talk,
     return talk_ask(talk, TALK_ANY, &(struct talk_question){request, body, version_max, NULL});
 }
 
+static bool uses_default(const topics_creation *topic)
+{
+    return topic->assignments.count <= 0 &&
+           (topic->num_partitions == -1 || topic->replication_factor == -1);
+}
+
+/* Before Kafka 2.4, a broker does not replace -1 with its defaults. False: an error was reported.
+ */
+static bool fill_defaults(struct talk *talk, topics_creation *topics, int32_t count)
+{
+    int32_t first = 0;
+    while (first < count && !uses_default(&topics[first]))
+        first++;
+    if (first == count || !zookeeper_mode(talk) ||
+        talk->apis[wire_create_topics_request.api_key].max >= DEFAULTS_VERSION)
+        return true;
+    char broker[12];
+    struct configs configs;
+    int64_t partitions = -1, replicas = -1;
+    (void)snprintf(broker, sizeof(broker), "%d", talk->metadata->controller_id);
+    if (!configs_describe(talk, (struct configs_resource){CONFIGS_BROKER, broker}, &configs))
+        return false;
+    for (const configs_entry *entry = configs.items; entry < configs.items + configs.count;
+         entry++) {
+        if (view_is(entry->name, "num.partitions"))
+            (void)!config_parse_int64(entry->value, &partitions);
+        if (view_is(entry->name, "default.replication.factor"))
+            (void)!config_parse_int64(entry->value, &replicas);
+    }
+    for (topics_creation *topic = topics; topic < topics + count; topic++) {
+        if (!uses_default(topic)) continue;
+        if (topic->num_partitions == -1) topic->num_partitions = (int32_t)partitions;
+        if (topic->replication_factor == -1) topic->replication_factor = (int16_t)replicas;
+    }
+    return true;
+}
+
 int32_t topics_create(struct talk *talk,
                       topics_creation *topics,
                       int32_t count,
                       enum topics_mode mode,
                       struct topics_result *out)
 {
+    if (!fill_defaults(talk, topics, count)) return 0;
     for (int32_t at = 0; at < count;) {
         struct chunk chunk = {.results = out + at};
         for (int32_t i = at; i < count; i++)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "admin/tasks/readiness.h"
+#include "admin/zookeeper_mode.h"
 #include "gen/describe_configs_request.h"
 #include "gen/describe_configs_response.h"
 #include "gen/metadata_response.h"
@@ -280,6 +281,13 @@ static void report_quorum(struct health *health, const struct quorum_samples *qu
             report_absent_voter(health, quorum, quorum->last->current_voters.items[i].replica_id);
 }
 
+static void report_controller(struct health *health)
+{
+    if (health->talk->metadata->controller_id < 0)
+        cluster_health_problem(health, HEALTH_NODE, "no broker is the controller; check ZooKeeper");
+    add_note(health, "not checked: ZooKeeper, and brokers that are down and have no replicas");
+}
+
 /* ---- topics ---------------------------------------------------------------------------------- */
 
 static bool lacks_replicas(const struct metadata_response_metadata_response_topic *topic)
@@ -393,10 +401,13 @@ static void examine(struct health *health)
     struct quorum_samples quorum = {.reported = &health->reported};
     cluster_health_brokers_sample(health);
     const struct describe_configs_response *configs = ask_min_isr(health->talk);
-    sample_quorum(health, &quorum);
+    if (!zookeeper_mode(health->talk)) sample_quorum(health, &quorum);
     int64_t observed_ms = observe(health, &quorum);
     cluster_health_brokers_report_disks(health);
-    report_quorum(health, &quorum);
+    if (zookeeper_mode(health->talk))
+        report_controller(health);
+    else
+        report_quorum(health, &quorum);
     (void)!readiness_add_problem(health->talk, &health->reported);
     report_brokers(health);
     cluster_health_brokers_report_partitions(health, observed_ms);
