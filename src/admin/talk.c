@@ -7,6 +7,7 @@
 #include "admin/outcome.h"
 #include "admin/retry.h"
 #include "admin/talk_route.h"
+#include "admin/zookeeper_mode.h"
 #include "gen/api_versions_request.h"
 #include "gen/fetch_request.h"
 #include "wire/form.h"
@@ -71,6 +72,7 @@ void talk_fail_call(struct talk *talk, const char *what, const struct talk_call 
 
 static void hint_at_quorum(struct talk *talk)
 {
+    if (zookeeper_mode(talk)) return;
     talk_report(talk, TALK_HINT,
                 "the quorum may have no leader; run `dohle explain quorum` on a controller");
 }
