@@ -11,7 +11,7 @@ struct node;
 struct node_options;
 
 #define DIRECTORIES_ZOOKEEPER                                                                      \
-    "\"%s\" belongs to a ZooKeeper cluster; migrate to KRaft with Kafka first. If that is done and this broker lost its metadata log, create an empty directory __cluster_metadata-0 in it"
+    "\"%s\" belongs to a ZooKeeper cluster; copy its data as docs/from-zookeeper.md describes, or migrate to KRaft with Kafka first. If that is done and this broker lost its metadata log, create an empty directory __cluster_metadata-0 in it"
 
 #define DIRECTORIES_NO_IDENTITY                                                                    \
     "log directory \"%s\" contains data but no meta.properties; `dohle format --config FILE --cluster-id ID --ignore-formatted` restores the file and keeps the data (without a configuration file, give --data DIR instead). ID is cluster.id in any other meta.properties of the cluster. A single node without one can take a new id from `dohle format --random-uuid`. `dohle repair --node-config FILE` explains the steps"
