@@ -9,7 +9,6 @@
 #include "gen/fetch_request.h"
 #include "gen/list_transactions_request.h"
 
-#define LEADER_AND_ISR_KEY 4 /* Only a controller that uses ZooKeeper sends this request. */
 #define FETCH_OF_KAFKA_2_0 8
 #define FETCH_OF_DOHLE     18 /* Of its first release. */
 
@@ -17,11 +16,6 @@ bool capabilities_is_kafka(const struct brokers *brokers)
 {
     return talk_offers(&brokers->talk, &wire_fetch_request) &&
            brokers->talk.apis[wire_fetch_request.api_key].max < FETCH_OF_DOHLE;
-}
-
-bool capabilities_has_zookeeper(const struct brokers *brokers)
-{
-    return brokers->talk.apis[LEADER_AND_ISR_KEY].max > 0;
 }
 
 bool capabilities_lists_quotas(const struct brokers *brokers)

@@ -6,9 +6,6 @@
 /* Whether it is certainly not Dohle. Kafka 4.1 and later can have the same versions as Dohle. */
 bool capabilities_is_kafka(const struct brokers *brokers);
 
-/* Whether it is Apache Kafka in ZooKeeper mode. */
-bool capabilities_has_zookeeper(const struct brokers *brokers);
-
 /* Whether its release can list these. If not, it may still have any number of them. */
 bool capabilities_lists_quotas(const struct brokers *brokers);
 bool capabilities_lists_users(const struct brokers *brokers);

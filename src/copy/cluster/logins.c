@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "admin/zookeeper_mode.h"
 #include "base/sort.h"
 #include "copy/cluster/capabilities.h"
 #include "copy/selection.h"
@@ -15,27 +16,6 @@ static int compare_logins(const void *a, const void *b)
     return view_compare(((const struct login *)a)->user, ((const struct login *)b)->user);
 }
 
-static int hex_digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9') return c - '0';
-    return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-}
-
-static struct view percent_decoded(struct arena *arena, struct view name)
-{
-    uint8_t *out = backup_get(arena, (size_t)name.size + 1);
-    uint32_t size = 0;
-    for (uint32_t i = 0; i < name.size; i++) {
-        bool is_escape = name.data[i] == '%' && i + 2 < name.size &&
-                         hex_digit(name.data[i + 1]) >= 0 && hex_digit(name.data[i + 2]) >= 0;
-        out[size++] =
-            is_escape ? (uint8_t)(hex_digit(name.data[i + 1]) * 16 + hex_digit(name.data[i + 2]))
-                      : name.data[i];
-        if (is_escape) i += 2;
-    }
-    return view_of(out, size);
-}
-
 /* Some releases list the percent-encoded names that ZooKeeper has. Those do not find a user under
  * the name that they have listed. */
 static enum copy_result decode_name(struct brokers *brokers, struct arena *arena, struct view *name)
@@ -43,12 +23,12 @@ static enum copy_result decode_name(struct brokers *brokers, struct arena *arena
     struct describe_user_scram_credentials_request_user_name user = {.name = *name};
     const struct describe_user_scram_credentials_request request = {.users.items = &user,
                                                                     .users.count = 1};
-    if (!capabilities_has_zookeeper(brokers) || !sasl_contains(*name, "%")) return COPY_OK;
+    if (!zookeeper_mode(&brokers->talk) || !sasl_contains(*name, "%")) return COPY_OK;
     const struct describe_user_scram_credentials_response *response =
         brokers_ask(brokers, -1, &wire_describe_user_scram_credentials_request, &request, 0);
     if (response == NULL || response->results.count != 1) return COPY_RETRY;
     if (response->results.items->error_code == KAFKA_RESOURCE_NOT_FOUND)
-        *name = percent_decoded(arena, *name);
+        *name = backup_copy(arena, zookeeper_mode_user_name(&brokers->talk, *name));
     return COPY_OK;
 }
 

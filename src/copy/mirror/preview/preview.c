@@ -4,6 +4,7 @@
 #include <stdarg.h>
 
 #include "admin/message.h"
+#include "admin/zookeeper_mode.h"
 #include "copy/cluster/capabilities.h"
 #include "copy/cluster/capture.h"
 #include "copy/cluster/hidden_topics.h"
@@ -113,7 +114,7 @@ static enum copy_result add_readers_and_writers(struct preview *preview)
                 preview,
                 "topic %.*s: partition %d has an open transaction from offset %lld on, which must end before a promotion",
                 BACKUP_TEXT(row->topic), row->partition, (long long)row->stable);
-    if (capabilities_has_zookeeper(&mirror->from) && !selection_skips(mirror->job, "groups"))
+    if (zookeeper_mode(&mirror->from.talk) && !selection_skips(mirror->job, "groups"))
         add_unread(preview, &rows);
     return COPY_OK;
 }

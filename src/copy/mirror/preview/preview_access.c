@@ -1,4 +1,5 @@
 /* preview_access.c - the ACLs, users and quotas of preview.h. */
+#include "admin/zookeeper_mode.h"
 #include "base/sort.h"
 #include "copy/cluster/capabilities.h"
 #include "copy/cluster/capture.h"
@@ -93,7 +94,7 @@ static enum copy_result add_users(struct preview *preview)
             preview_add(preview, "user %.*s: cannot log in here as in the source",
                         BACKUP_TEXT(login->user));
     if (preview->lines.count == line_count) return COPY_OK;
-    if (capabilities_has_zookeeper(&mirror->from))
+    if (zookeeper_mode(&mirror->from.talk))
         preview_add(preview, "users: %s", remedies_import_users(mirror));
     else
         preview_add(preview, "users: to create one, run `%s`",

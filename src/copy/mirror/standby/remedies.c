@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "admin/zookeeper_mode.h"
 #include "copy/cluster/capabilities.h"
 #include "copy/mirror/standby/stored_options.h"
 #include "copy/mirror/standby/takeover.h"
@@ -354,7 +355,7 @@ static void print_users(struct mirror *mirror)
     if (MAX(found->missing_users.count, found->extra_users.count) > NAMED_MAX)
         copy_warn(mirror->job, "in all, %u users are missing here, and %u only exist here",
                   found->missing_users.count, found->extra_users.count);
-    if (found->missing_users.count > 0 && capabilities_has_zookeeper(&mirror->from))
+    if (found->missing_users.count > 0 && zookeeper_mode(&mirror->from.talk))
         copy_hint(mirror->job, "%s", remedies_import_users(mirror));
     if (found->missing_users.count + found->extra_users.count > 0)
         copy_hint(mirror->job, "to leave a user out, run `%s --exclude-user NAME`",
