@@ -27,7 +27,7 @@ def libs_of(version):
 def secured_listener(ca, port):
     """The settings of a broker, of Kafka or Dohle."""
     return {"sasl.enabled.mechanisms": MECHANISM, f"listener.name.sasl_ssl.{MECHANISM.lower()}.sasl.jaas.config": sasl.jaas(MECHANISM),
-            "super.users": "User:ANONYMOUS;User:admin", **ca.issue(f"/CN=broker-{port}", "IP:127.0.0.1").pkcs12()}
+            "super.users": "User:ANONYMOUS;User:admin", **ca.issue(f"/CN=broker-{port}", "IP:127.0.0.1,DNS:localhost").pkcs12()}
 
 
 class Broker:

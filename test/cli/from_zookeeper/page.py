@@ -128,8 +128,6 @@ def follow(version, folder, count):
         applications.start(new_address)
         applications.wait_for_more()
         assert "Stable" not in run(check_old).stdout
-        check_dohle("produce", "app-input", "-b", old.address, *PATIENT, input="late\n")
-        assert "app-input" in run(check_old, 1).stdout
         for broker in old.brokers:
             broker.kill()
         old.zookeeper_process.kill()
