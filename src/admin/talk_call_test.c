@@ -10,6 +10,7 @@
 
 #include "admin/offsets.h"
 #include "admin/talk.h"
+#include "admin/zookeeper_mode.h"
 #include "base/bytes.h"
 #include "gen/api/keys.h"
 #include "gen/api_versions_response.h"
@@ -94,8 +95,9 @@ static struct view respond(const struct wire_api *api, struct view request)
         struct api_versions_response *out = body;
         out->api_keys.items = versions;
         for (int key = 0; key < API_KEY_END; key++)
-            versions[out->api_keys.count++] = (struct api_versions_response_api_version){
-                .api_key = (int16_t)key, .max_version = 12};
+            if (key != LEADER_AND_ISR_KEY)
+                versions[out->api_keys.count++] = (struct api_versions_response_api_version){
+                    .api_key = (int16_t)key, .max_version = 12};
     } else if (api->key == API_METADATA) {
         struct metadata_response *out = body;
         out->brokers.items = brokers;

@@ -6,8 +6,6 @@
 
 #include "gen/api/keys.h"
 
-#define LEADER_AND_ISR_KEY 4 /* Only a controller that uses ZooKeeper sends it. */
-
 bool zookeeper_mode(const struct talk *talk)
 {
     return talk->apis[LEADER_AND_ISR_KEY].max > 0;

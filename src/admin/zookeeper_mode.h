@@ -3,6 +3,8 @@
 
 #include "admin/talk.h"
 
+#define LEADER_AND_ISR_KEY 4 /* Only a controller that uses ZooKeeper sends it. */
+
 /* Whether `apis` are those of such a broker. */
 bool zookeeper_mode(const struct talk *talk);
 
