@@ -146,7 +146,7 @@ def users_acls_and_quotas():
         shell.example("user list", "alice")
         shell.example("user delete", "alice")
         shell.write("users.txt", EXPORTED_USER)
-        shell.example("user import", "imported", "alice")
+        shell.example("user import", "imported .*alice")
         shell.example("acl add", "billing", "logs-")
         shell.example("acl list", "User:alice")
         shell.example("user whoami", "User:ANONYMOUS")

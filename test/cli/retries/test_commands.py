@@ -87,7 +87,7 @@ ROWS = [
     Row("user set ann"),
     Row("user list", "ann"),
     Row("user delete ann", "deleted", unsure=True),
-    Row("user import -", "imported .* alice", data=EXPORTED_USER),
+    Row("user import -", "imported .*alice", data=EXPORTED_USER),
     Row("user delete alice", "deleted", unsure=True),
     Row("acl add User:ann read topic:t", "added"),
     Row("acl list", r"\A.*User:ann.*\n\Z"),
