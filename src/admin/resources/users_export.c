@@ -83,8 +83,10 @@ static const char *read_line(struct arena *arena, struct view line, struct users
     line = text_from(line, start - line.data + (int64_t)strlen(NAMED_USER));
     int64_t end = last_index(line, VIEW(END_OF_NAME));
     if (end < 0) return sasl_contains(line, "_key=") ? INCOMPLETE : NULL;
-    return read_configs(arena, view_of(line.data, (uint32_t)end),
-                        text_from(line, end + (int64_t)strlen(END_OF_NAME)), out);
+    struct view name = view_of(line.data, (uint32_t)end);
+    if (sasl_contains(name, NAMED_USER))
+        return "the line has several users; give each its own line";
+    return read_configs(arena, name, text_from(line, end + (int64_t)strlen(END_OF_NAME)), out);
 }
 
 static uint32_t occurrences(struct view text, const char *part)

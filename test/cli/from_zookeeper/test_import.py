@@ -85,7 +85,8 @@ def test_an_existing_user_changes_only_by_name(node):
     (REAL.replace("512", "1"), ":2: the credential is incomplete"),
     ("SCRAM credential configs for user-principal 'alice' are SCRAM-SHA-512=iterations=4096\n", "not with --bootstrap-server"),
     (REAL + REAL, "a user twice"),
-], ids=["wrapped", "no name", "key size", "mechanism", "bootstrap", "twice"])
+    (REAL.strip() + " " + line("bob", credential("p")), ":2: the line has several users"),
+], ids=["wrapped", "no name", "key size", "mechanism", "bootstrap", "twice", "joined"])
 def test_a_damaged_file_imports_nothing(node, text, message):
     assert message in run(node, line("first", credential("p")) + text, status=1).stderr
     assert not logs_in(node, "first", "p")
