@@ -164,9 +164,11 @@ static void complete_users(struct declaration *d)
     DECLARE_SORT(d->principals, declare_compare_names);
 }
 
-/* A file with only ACLs is no gap for ACLs, and neither is one with only topics. */
+/* A prefix that is the whole input asks for the deletion. Files with only ACLs are no gap for ACLs,
+ * and neither are files with only topics. */
 static void complete_prefix(struct declaration *d, struct declare_prefix *prefix)
 {
+    if (!prefix->stands_apart || d->input_count == 1) return;
     prefix->gap.kinds = DECLARE_GAP_TOPICS | DECLARE_GAP_ACLS;
     declare_foreach (acl, d->acls)
         if (declare_has_prefix(acl->resource, prefix->name)) prefix->gap.kinds = DECLARE_GAP_TOPICS;

@@ -118,6 +118,7 @@ struct declare_gap {
 
 struct declare_prefix {
     struct view name;
+    bool stands_apart;      /* Its document leaves the declarations to others. */
     struct declare_gap gap; /* What the files lack within it. */
 };
 
@@ -143,6 +144,7 @@ struct declaration {
     bool has_own_document;                 /* One in Dohle's format, a KafkaTopic or a KafkaUser. */
     DECLARE_LIST(struct view) named_files; /* The identities of schema and password files. */
     declare_index topic_index, schema_index;
+    uint32_t input_count; /* Of folders and documents. */
     size_t read_bytes, expanded_bytes;
 };
 

@@ -123,14 +123,14 @@ def test_skipped_input_prevents_deletion(server, tmp_path):
         errors = apply(server, tmp_path, *DELETE_ALL, "--yes", status=1).stderr
         assert name in errors and "--delete-extra" in errors
         (tmp_path / name).unlink()
-    assert "delete topic g.b" in apply(server, tmp_path, *DELETE_ALL, "--yes", "--allow-empty").stdout
+    assert "delete topic g.b" in apply(server, tmp_path, *DELETE_ALL, "--yes").stdout
 
 
 def test_a_topic_that_is_recreated_during_its_deletion_stays(server):
     server.dohle("topic create g.b")
     rule = server.control("add api=DeleteTopics client=late delay_ms=60000")["id"]
     with ThreadPoolExecutor() as pool:
-        late = pool.submit(apply, server, "prefix: g.", *DELETE_ALL, "--yes", "--allow-empty", "-X", "client.id=late")
+        late = pool.submit(apply, server, "prefix: g.", *DELETE_ALL, "--yes", "-X", "client.id=late")
         until(lambda: late.done() or server.control(f"rule {rule}")["fired"])
         server.dohle("topic delete g.b")
         server.dohle("topic create g.b")
@@ -142,7 +142,7 @@ def test_a_topic_that_is_recreated_during_its_deletion_stays(server):
 def test_a_deletion_is_retried(server, fault):
     server.dohle("topic create g.a g.b")
     server.control(f"add api=DeleteTopics times=1 {fault}")
-    apply(server, "prefix: g.", *DELETE_ALL, "--yes", "--allow-empty")
+    apply(server, "prefix: g.", *DELETE_ALL, "--yes")
     assert export(server) == "topics: {}\n"
 
 
@@ -207,7 +207,7 @@ def test_more_topics_than_fit_one_request(server):
     for retention in (1, 2):
         text = json.dumps({"prefix": "t", "topics": {f"t{n}": {"config": {"retention.ms": retention + n}} for n in range(150)}})
         assert "applied 150 changes" in apply(server, text).stdout
-    apply(server, "prefix: t", *DELETE_ALL, "--yes", "--allow-empty")
+    apply(server, "prefix: t", *DELETE_ALL, "--yes")
     assert export(server) == "topics: {}\n"
 
 

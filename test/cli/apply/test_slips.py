@@ -63,8 +63,8 @@ USER = "kind: KafkaUser\nmetadata: {name: u}\nspec:\n  authorization:\n"
 EMPTY = {
     "no-topic": ({"a.yaml": "prefix: a."}, "topics"),
     "only-a-user": ({"a.yaml": "prefix: a.", "b.yaml": USER}, "topics"),
-    "empty-mapping": ({"a.yaml": "prefix: a.\ntopics: {}"}, "topics"),
-    "one-of-two-prefixes": ({"a.yaml": "prefix: [a., b.]\ntopics: {b.t: }"}, "topics"),
+    "empty-mapping": ({"a.yaml": "prefix: a.", "b.yaml": "topics: {}"}, "topics"),
+    "one-of-two-prefixes": ({"a.yaml": "prefix: [a., b.]", "b.yaml": "topics: {b.t: }"}, "topics"),
     "one-of-two-folders": ({"a.yaml": TOPICS, "more": None}, "topics"),
     "section": ({"a.yaml": TOPICS, "b.yaml": "topics:"}, "topics"),
     "list": ({"a.yaml": TOPICS, "b.yaml": "kind: List\nitems: []"}, "topics"),
