@@ -62,12 +62,9 @@ static int pass_settings(struct script *script)
     const char *group = script_value(script, "group"),
                *configured = client_config_get(config, "group.id");
     const char *reset = client_config_get(config, "auto.offset.reset");
-    const struct property *in_file = properties_find(&config->file, VIEW("group.id"));
-    if ((group != NULL && configured != NULL && strcmp(group, configured) != 0) ||
-        (in_file != NULL && configured != NULL && !view_is(in_file->value, configured)))
-        return cli_fail(
-            script->cli, CLI_USAGE,
-            "--group and the property group.id name different groups; name the group only once");
+    if (group != NULL && configured != NULL && strcmp(group, configured) != 0)
+        return cli_fail(script->cli, CLI_USAGE,
+                        "--group and the property group.id name different groups");
     if (script_has(script, "from-beginning") && reset != NULL && strcmp(reset, "earliest") != 0)
         return cli_fail(script->cli, CLI_USAGE,
                         "--from-beginning cannot be used with auto.offset.reset=%s", reset);
@@ -133,7 +130,6 @@ static bool check_options(struct script *script)
            script_excludes(script, "include", "partition") &&
            script_excludes(script, "offset", "from-beginning") &&
            script_excludes(script, "group", "partition") &&
-           script_excludes(script, "command-config", "consumer.config") &&
            (offset == NULL || script_requires(script, "partition")) &&
            (named || script_integer(script, "offset", (struct cli_range){0, INT64_MAX}, &number)) &&
            script_integer(script, "max-messages", any, &number) &&

@@ -54,13 +54,6 @@ static bool add_headers(struct console_producer *p, struct view rest)
         struct view pair = take_until(&rest, p->headers_separator), name;
         if (pair.null) pair = rest, rest = VIEW_EMPTY;
         if (!take_field(p, &pair, p->header_key_separator, &name)) return false;
-        if (view_equal(name.null ? pair : name, p->null_marker)) {
-            (void)cli_fail(p->script->cli, CLI_FAILED,
-                           "line %" PRIu64
-                           " has the null marker as a header's key; give the header a key",
-                           p->produce.line_number);
-            return false;
-        }
         struct record_header header = {name.null ? pair : name,
                                        name.null ? VIEW_NULL : unless_marker(p, pair)};
         if (produce_add_header(&p->produce, header)) continue;
@@ -128,21 +121,6 @@ static bool take_line(struct produce *produce, struct view line)
     return true;
 }
 
-static bool check_separators(struct script *script, const struct console_producer *p)
-{
-    const struct view texts[] = {p->headers_delimiter, p->headers_separator,
-                                 p->header_key_separator, p->null_marker};
-    bool distinct = !view_equal(p->key_separator, p->null_marker);
-    for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
-        for (size_t j = 0; j < i; j++)
-            distinct = distinct && !view_equal(texts[i], texts[j]);
-    if (!distinct)
-        (void)cli_fail(
-            script->cli, CLI_USAGE,
-            "give different values to headers.delimiter, headers.separator and headers.key.separator, and a null.marker that is no separator");
-    return distinct;
-}
-
 static bool read_format(struct script *script, struct console_producer *p)
 {
     struct properties all = {0};
@@ -165,7 +143,7 @@ static bool read_format(struct script *script, struct console_producer *p)
     if (p->headers_separator.size == 2) (void)sasl_skip(&p->headers_separator, "\\");
     if (p->key_separator.size > 0 && p->headers_delimiter.size > 0 &&
         p->headers_separator.size > 0 && p->header_key_separator.size > 0)
-        return check_separators(script, p);
+        return true;
     (void)cli_fail(script->cli, CLI_USAGE, "a separator is empty; put it in quotes");
     return false;
 }
@@ -207,8 +185,7 @@ static int run(struct script *script)
                                  .sticky_index = (uint32_t)getpid()};
     const char *codec = script_value(script, "compression-codec");
     int64_t timeout_ms = (int64_t)SCRIPT_TIMEOUT_S * 1000;
-    if (!script_requires(script, "topic") ||
-        !script_excludes(script, "command-config", "producer.config") || !read_format(script, &p) ||
+    if (!script_requires(script, "topic") || !read_format(script, &p) ||
         !script_integer(script, "max-block-ms", (struct cli_range){0, INT64_MAX}, &timeout_ms))
         return CLI_USAGE;
     if (codec != NULL) script_pass(script, "--compression=%s", *codec != '\0' ? codec : "gzip");

@@ -13,7 +13,7 @@
 enum script_kind {
     SCRIPT_ACTION, /* Exactly one must be given, if the script has any. */
     SCRIPT_FLAG,
-    SCRIPT_VALUE,    /* Must not be repeated. With `subcommands`, the last counts. */
+    SCRIPT_VALUE,    /* The last counts. A destructive command must not repeat it. */
     SCRIPT_FIRST,    /* A value of which the first counts. */
     SCRIPT_VALUES,   /* May be repeated. */
     SCRIPT_OPTIONAL, /* Takes the next argument, unless that is an option. */
@@ -63,8 +63,7 @@ struct script {
     const char *action; /* "" if the script has none. */
     struct script_given *given;
     int given_count;
-    /* What to correct in a spelling that only earlier releases of Kafka take. NULL: nothing. */
-    const char *outdated;
+    bool has_separator; /* Arguments follow a "--". */
     const char **words;
     int word_count;
     char **passed; /* The arguments for `target`. */

@@ -1,13 +1,11 @@
 /* script_connect.c - a script's way to the `dohle` commands and the admin client. See script.h. */
 #include <fnmatch.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "cli/client/client_security.h"
 #include "cli/scripts/script.h"
 #include "regex/regex.h"
 #include "security/java_options.h"
-#include "sys/host_port.h"
 
 #define TIMEOUT_MAX_S 3600
 #define AWAIT_POLL_MS 10
@@ -101,33 +99,12 @@ static void report_on_both(struct talk *talk, enum talk_message kind, const char
     script->report(talk, kind, text);
 }
 
-static bool has_port(struct view address)
-{
-    uint32_t at = address.size;
-    while (at > 0 && address.data[at - 1] != ':')
-        at--;
-    return at > 0 && !sasl_contains(address, " ") &&
-           host_port_number(view_of(address.data + at, address.size - at)) > 0;
-}
-
-/* Kafka's scripts have no default for the host or the port, and neither has a destructive command
- * here. */
+/* An empty address, as after a variable that is not set, must not select the default cluster. */
 static int check_address(struct script *script)
 {
-    const char *given = script_value(script, "bootstrap-server"),
-               *variable = getenv("DOHLE_BOOTSTRAP");
-    struct view rest = config_list(view_of_string(given)), address;
-    if (!script_is_destructive(script)) return CLI_OK;
-    if (!cli_has(script->cli, "bootstrap") && (variable == NULL || *variable == '\0') &&
-        client_config_get(&script->talk.config, "bootstrap.servers") == NULL &&
-        client_config_get(&script->talk.config, "metadata.broker.list") == NULL)
-        return cli_fail(script->cli, CLI_USAGE, "--bootstrap-server is required with --%s",
-                        script->action);
-    while (config_list_next(&rest, &address))
-        if (!has_port(address))
-            return cli_fail(script->cli, CLI_USAGE,
-                            "--bootstrap-server takes HOST:PORT,HOST:PORT, not \"%s\"", given);
-    return CLI_OK;
+    const char *given = script_value(script, "bootstrap-server");
+    if (given == NULL || *given != '\0' || !script_is_destructive(script)) return CLI_OK;
+    return cli_fail(script->cli, CLI_USAGE, "--bootstrap-server is empty; give HOST:PORT");
 }
 
 int script_connect(struct script *script,

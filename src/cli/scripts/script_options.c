@@ -73,8 +73,6 @@ static const struct script_option *find(struct script *script,
     }
     if (count != 1) return count == 0 ? refused : NULL;
     *spelling = script_string(script, complete(found, name));
-    script->outdated =
-        script_format(script, "--%s is an abbreviation; write --%s", name, *spelling);
     return found;
 }
 
@@ -115,8 +113,6 @@ static int add(struct script *script,
         cli_warn(script->cli, "--%s is given more than once; only the first value is used", name);
         return CLI_OK;
     }
-    if (strcmp(spelling, "broker-list") == 0)
-        script->outdated = "--broker-list is outdated; write --bootstrap-server";
     script->given[script->given_count++] = (struct script_given){option, name, value, spelling};
     if (option->passed_as != NULL) script_pass(script, "%s%s", option->passed_as, value);
     return CLI_OK;
@@ -167,20 +163,14 @@ static int take_word(struct script *script, const char *word)
     return CLI_OK;
 }
 
-static bool only_reads(const struct script *script)
-{
-    return config_list_has(VIEW("list,describe"), view_of_string(script->action)) ||
-           strcmp(script->command->name, "kafka-get-offsets") == 0;
-}
-
-/* Kafka refuses these, except in its tools with subcommands. */
+/* Kafka refuses these, and so does a destructive command. */
 static int check_repetition(struct script *script, const struct script_given *given)
 {
     const struct script_given *first = earlier(script, given->option);
     bool repeats_value =
         given->option->kind == SCRIPT_VALUE || given->option->kind == SCRIPT_OPTIONAL;
     if (first == given) return CLI_OK;
-    if (script->command->subcommands || only_reads(script)) {
+    if (!script_is_destructive(script)) {
         if (repeats_value)
             cli_warn(script->cli, "--%s is given more than once; only the last value is used",
                      given->name);
@@ -213,8 +203,9 @@ static int check_action(struct script *script)
                             script->command->subcommands ? "" : "--", script->action);
     for (int i = 0; i < script->given_count; i++)
         if (check_repetition(script, &script->given[i]) != CLI_OK) return CLI_USAGE;
-    if (script->outdated != NULL && script_is_destructive(script))
-        return cli_fail(script->cli, CLI_USAGE, "%s", script->outdated);
+    if (script->has_separator && script_is_destructive(script))
+        return cli_fail(script->cli, CLI_USAGE,
+                        "Kafka's script ignores the arguments after --; remove it to use them");
     return CLI_OK;
 }
 
@@ -225,9 +216,8 @@ int script_parse(struct script *script, int argc, char **argv)
     SCRIPT_LIST(script, script->words, argc);
     for (int at = 0; at < argc; at++) {
         if (strcmp(argv[at], "--") == 0) {
-            if (script->command->subcommands || at + 1 == argc) continue;
-            cli_warn(script->cli, "the arguments after -- have no effect; remove it to use them");
-            break;
+            script->has_separator |= at + 1 < argc;
+            continue;
         }
         int code =
             argv[at][0] == '-' ? take_option(script, argv, &at) : take_word(script, argv[at]);

@@ -64,30 +64,15 @@ static bool read_assignment(struct script *script, topics_creation *out)
     return true;
 }
 
-static bool check_configs(struct script *script)
-{
-    const char *text;
-    for (int at = 0; (text = script_next(script, "config", &at)) != NULL;) {
-        struct view value = view_of_string(text), name = sasl_until(&value, '=');
-        if (config_trim(value).size > 0 && !sasl_contains(value, "=")) continue;
-        (void)cli_fail(
-            script->cli, CLI_USAGE,
-            "--config takes one NAME=VALUE; give \"%.*s\" a value, and repeat --config for each further config",
-            SASL_ARG(name));
-        return false;
-    }
-    return true;
-}
-
 static bool read_topic(struct script *script, topics_creation *out)
 {
     struct properties configs = {0};
     int64_t partitions = -1, replicas = -1;
     *out = (topics_creation){.name = view_of_string(script_value(script, "topic"))};
-    if (!script_integer(script, "partitions", (struct cli_range){1, INT32_MAX}, &partitions) ||
-        !script_integer(script, "replication-factor", (struct cli_range){1, INT16_MAX},
+    if (!script_integer(script, "partitions", (struct cli_range){-1, INT32_MAX}, &partitions) ||
+        !script_integer(script, "replication-factor", (struct cli_range){-1, INT16_MAX},
                         &replicas) ||
-        !check_configs(script) || !script_properties(script, NULL, "config", &configs))
+        !script_properties(script, NULL, "config", &configs))
         return false;
     out->num_partitions = (int32_t)partitions;
     out->replication_factor = (int16_t)replicas;
@@ -206,8 +191,6 @@ static int act(struct script *script)
 
 static int run(struct script *script)
 {
-    static const char *const reports[] = {"under-replicated-partitions", "unavailable-partitions",
-                                          "under-min-isr-partitions", "at-min-isr-partitions"};
     bool reads = script_does(script, "list") || script_does(script, "describe");
     if (!reads && !script_requires(script, "topic")) return CLI_USAGE;
     if (script_does(script, "alter") && script_has(script, "config"))
@@ -215,11 +198,6 @@ static int run(struct script *script)
             script->cli, CLI_USAGE,
             "--config cannot be used with --alter; use kafka-configs or `dohle topic alter`");
     if (script_does(script, "alter") && !script_requires(script, "partitions")) return CLI_USAGE;
-    if (script_has(script, "if-exists") && !script_has(script, "topic-id") &&
-        !script_requires(script, "topic"))
-        return CLI_USAGE;
-    for (size_t i = 0; i < ARRAY_SIZE(reports); i++)
-        if (!script_excludes(script, "topics-with-overrides", reports[i])) return CLI_USAGE;
     if (!script_does(script, "create")) return script_connect(script, NULL, act);
     if (!script_excludes(script, "replica-assignment", "partitions") ||
         !script_excludes(script, "replica-assignment", "replication-factor"))
@@ -241,7 +219,7 @@ static const struct script_option options[] = {
     {"config",                      SCRIPT_VALUES,  "create,alter",          NULL                                      },
     {"if-not-exists",               SCRIPT_FLAG,    "create",                NULL                                      },
     {"if-exists",                   SCRIPT_FLAG,    "describe,alter,delete", NULL                                      },
-    {"exclude-internal",            SCRIPT_FLAG,    "list,describe",         NULL                                      },
+    {"exclude-internal",            SCRIPT_FLAG,    "list,describe,create",  NULL                                      },
     {"topics-with-overrides",       SCRIPT_FLAG,    "describe",              NULL                                      },
     {"under-replicated-partitions", SCRIPT_FLAG,    "describe",              NULL                                      },
     {"unavailable-partitions",      SCRIPT_FLAG,    "describe",              NULL                                      },

@@ -73,7 +73,6 @@ def lines_that_kafka_accepts(kind, folder):
 
 def write_files(folder):
     (folder / "heading.csv").write_text("topic,partition,offset\nplain,0,1\n")
-    (folder / "group.properties").write_text("group.id=g\n")
     (folder / "offsets.csv").write_text("plain,0,1\n")
     (folder / "topic.properties").write_text("max.message.bytes = 500000\n")
     (folder / "client.properties").write_text("security.protocol=PLAINTEXT\nrequest.timeout.ms=20000\n")

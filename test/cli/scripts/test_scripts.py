@@ -368,23 +368,21 @@ def test_a_line_that_kafka_refuses_changes_nothing(precious, tmp_path, line):
     name, *words = shlex.split(line.replace("FILES", str(tmp_path)))
     done = run_dohle(f"kafka-{name}", "--bootstrap-server", precious.address, *words, input=REFUSED_INPUT)
     assert state_of(precious) == before
-    assert done.stderr and (done.returncode == 1 or "Error" in done.stdout or "--" in words), done
+    assert done.stderr and (done.returncode == 1 or "Error" in done.stdout), done
 
 
-def test_a_destructive_line_needs_a_whole_address(precious):
-    delete = ("kafka-topics", "--delete", "--topic", "plain")
-    for words in ("--broker-list", precious.address), ("--bootstrap-server", precious.port), ("--bootstrap-server", f"{precious.address},"):
-        assert "--bootstrap-server" in check_dohle(*delete, *words, status=1).stderr
-        assert "plain" in check_dohle("kafka-topics", "--list", *words).stdout
+def test_an_empty_address_does_not_select_the_default_cluster(precious):
+    default = os.environ | {"DOHLE_BOOTSTRAP": precious.address}
+    assert "is empty" in check_dohle("kafka-topics", "--delete", "--topic", "plain", "--bootstrap-server", "", status=1, env=default).stderr
+    assert "plain" in check_dohle("kafka-topics", "--list", "--bootstrap-server", precious.address).stdout
 
 
-def test_a_destructive_line_has_no_default_address():
-    """It runs without a network, because a developer's own server may have the default port."""
-    if subprocess.run(["unshare", "-rn", "true"], check=False).returncode != 0:
-        pytest.skip("needs a network namespace")
-    unset = {name: value for name, value in os.environ.items() if not name.startswith("DOHLE_")}
-    done = subprocess.run(["unshare", "-rn", DOHLE, "kafka-topics", "--delete", "--topic", "a"], env=unset, capture_output=True, text=True, check=False)
-    assert done.returncode == 1 and "--bootstrap-server is required" in done.stderr
+def test_only_a_destructive_line_is_as_strict_as_kafkas(script):
+    assert "only the last" in script("topics --create --topic lenient-1 --topic lenient-2 --partitions -1 --replication-factor -1").stderr
+    script("console-producer --topic lenient-1 --topic lenient-2 --property headers.separator=:", "one\n")
+    assert script("get-offsets -- --topic lenient-2").stdout == "lenient-2:0:1\n"
+    script("topics --del --topic lenient-2")
+    assert "lenient" not in script("topics --list").stdout
 
 
 def test_offsets_of_several_groups_come_back_from_their_export(script, tmp_path):
