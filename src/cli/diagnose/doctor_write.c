@@ -2,6 +2,7 @@
  *
  * Without --topic a topic of its own is made and deleted again. Versions that name topics by id are
  * avoided (Produce 13, Fetch 13, DeleteTopics 6), so that one way fits all servers. */
+#include "admin/zookeeper_mode.h"
 #include "cli/diagnose/doctor.h"
 #include "cli/stop.h"
 #include "sys/clock.h"
@@ -25,6 +26,7 @@
 
 enum { PRODUCE_KEY = 0, FETCH_KEY = 1, METADATA_KEY = 3, CREATE_KEY = 19, DELETE_KEY = 20 };
 enum { PRODUCE_MAX = 12, FETCH_MAX = 12, METADATA_MAX = 9, DELETE_MAX = 5 };
+enum { CREATE_WITH_DEFAULTS = 4, USUAL_REPLICAS = 3 };
 
 #define LEADER_WAIT_MS  10000
 #define LEADER_PAUSE_MS 50
@@ -32,8 +34,9 @@ enum { PRODUCE_MAX = 12, FETCH_MAX = 12, METADATA_MAX = 9, DELETE_MAX = 5 };
 
 struct writing {
     struct doctor *doctor;
-    struct dial *dial; /* The target. */
+    struct dial *dial; /* The target, or else `controller`. */
     struct dial leader;
+    struct dial controller; /* In ZooKeeper mode, no other broker creates or deletes topics. */
     struct view topic;
     const char *topic_text;
     bool created;
@@ -60,6 +63,29 @@ static bool refused(struct writing *w, const char *hop, int16_t code, struct vie
     return false;
 }
 
+static const struct doctor_broker *broker_by_id(const struct doctor *doctor, int32_t id)
+{
+    for (uint32_t i = 0; i < doctor->broker_count; i++)
+        if (doctor->brokers[i].id == id) return &doctor->brokers[i];
+    return NULL;
+}
+
+static bool connect_to(struct writing *w, int32_t id, const char *hop, struct dial *dial)
+{
+    struct doctor_reach reach;
+    struct api_versions_response versions;
+    const struct doctor_broker *broker = broker_by_id(w->doctor, id);
+    if (broker == NULL) return refused(w, hop, KAFKA_BROKER_NOT_AVAILABLE, VIEW_NULL);
+    doctor_reach(w->doctor, &broker->host, dial, &reach);
+    if (reach.error != 0) {
+        doctor_found(w->doctor, DOCTOR_FAIL, hop, doctor_reach_text(reach.error));
+        doctor_why_advertised(w->doctor, broker, &reach);
+        return false;
+    }
+    enum dial_result result = dial_versions(dial, &w->doctor->arena, &versions);
+    return result == DIAL_OK || lost(w, dial, hop, result);
+}
+
 /* ---- the topic ------------------------------------------------------------------------------- */
 
 static bool create_topic(struct writing *w)
@@ -73,11 +99,17 @@ static bool create_topic(struct writing *w)
     topic.name = w->topic;
     topic.num_partitions = 1;
     topic.replication_factor = -1;
+    if (w->dial->apis[CREATE_KEY].max < CREATE_WITH_DEFAULTS)
+        topic.replication_factor = (int16_t)MIN(w->doctor->broker_count, USUAL_REPLICAS);
     request.topics.items = &topic;
     request.topics.count = 1;
     request.timeout_ms = w->doctor->timeout_ms;
     struct dial_question question = {wire_api(CREATE_KEY), &request, INT16_MAX};
     doctor_begin(w->doctor);
+    if (w->dial->apis[LEADER_AND_ISR_KEY].max > 0) {
+        if (!connect_to(w, w->doctor->controller_id, "create", &w->controller)) return false;
+        w->dial = &w->controller;
+    }
     enum dial_result result = dial_ask(w->dial, &question, &w->doctor->arena, &response);
     if (result != DIAL_OK) return lost(w, w->dial, "create", result);
     if (response.topics.count != 1) return lost(w, w->dial, "create", DIAL_DAMAGED);
@@ -144,20 +176,11 @@ static enum dial_result ask_leader(struct writing *w, int32_t *leader, int16_t *
     return result;
 }
 
-static const struct doctor_broker *broker_by_id(const struct doctor *doctor, int32_t id)
-{
-    for (uint32_t i = 0; i < doctor->broker_count; i++)
-        if (doctor->brokers[i].id == id) return &doctor->brokers[i];
-    return NULL;
-}
-
 static bool find_leader(struct writing *w)
 {
     int64_t limit_ms = clock_now_ms() + LEADER_WAIT_MS;
     int32_t leader = -1;
     int16_t code = KAFKA_LEADER_NOT_AVAILABLE;
-    struct doctor_reach reach;
-    struct api_versions_response versions;
 
     doctor_begin(w->doctor);
     for (;;) {
@@ -168,16 +191,7 @@ static bool find_leader(struct writing *w)
         usleep(LEADER_PAUSE_MS * 1000);
     }
     if (leader < 0) return refused(w, "leader", code, VIEW_NULL);
-    const struct doctor_broker *broker = broker_by_id(w->doctor, leader);
-    if (broker == NULL) return refused(w, "leader", KAFKA_BROKER_NOT_AVAILABLE, VIEW_NULL);
-    doctor_reach(w->doctor, &broker->host, &w->leader, &reach);
-    if (reach.error != 0) {
-        doctor_found(w->doctor, DOCTOR_FAIL, "leader", doctor_reach_text(reach.error));
-        doctor_why_advertised(w->doctor, broker, &reach);
-        return false;
-    }
-    enum dial_result result = dial_versions(&w->leader, &w->doctor->arena, &versions);
-    if (result != DIAL_OK) return lost(w, &w->leader, "leader", result);
+    if (!connect_to(w, leader, "leader", &w->leader)) return false;
     doctor_found(w->doctor, DOCTOR_OK, "leader",
                  doctor_text(w->doctor, "broker %d leads %s-0", leader, w->topic_text));
     return true;
@@ -320,6 +334,7 @@ void doctor_write(struct doctor *doctor, struct dial *dial)
     struct writing w = {.doctor = doctor, .dial = dial, .leader = {.fd = -1}};
 
     w.leader.mem = doctor->cli->mem;
+    w.controller = w.leader;
     w.topic_text = given != NULL ? given
                                  : doctor_text(doctor, "dohle-doctor-%llx-%x",
                                                (unsigned long long)stamp, (unsigned)getpid());
@@ -331,4 +346,5 @@ void doctor_write(struct doctor *doctor, struct dial *dial)
         dial_close(&w.leader);
     }
     if (w.created) delete_topic(&w);
+    dial_close(&w.controller);
 }

@@ -38,6 +38,7 @@ def check_commands(version, folder):
         shows("acl list", "User:app")
         shows("topic usage orders", "orders")
         shows("cluster brokers", address)
+        assert "deleted" in run("doctor --write").stdout
         assert "not checked: ZooKeeper" in run("cluster health --wait 120").stdout
         assert "uses ZooKeeper" in run("cluster quorum", status=1).stderr
         since("2.6", "quota set --user app producer_byte_rate=1000000")
