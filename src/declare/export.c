@@ -105,13 +105,14 @@ static bool is_selected(const struct exporter *e, struct view name)
     return exports_all(e) || declare_is_in_prefix(e->plan.declaration, name);
 }
 
-/* In the file, such a value would make the next apply set it on each topic of this cluster. */
+/* In the file, such a value would make the next apply set it on each topic of this cluster. Kafka
+ * calls some of them defaults, such as one from log.retention.hours. */
 static void warn_about_defaults(struct exporter *e, const struct topics_result *found)
 {
     declare_foreach (entry, found->configs) {
         const struct config_def *def = config_find(CONFIG_TOPIC, entry->name);
         if (def == NULL || def->synonyms == NULL || def->default_text == NULL ||
-            !sasl_contains(view_of_string(configs_source_name(entry)), "BROKER_CONFIG") ||
+            declare_is_override(entry) || entry->value.null ||
             declare_has_value(entry, view_of_string(def->default_text)) ||
             !declare_pair_value(&e->defaults, entry->name).null)
             continue;

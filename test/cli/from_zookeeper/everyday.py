@@ -5,7 +5,7 @@ from topic_client import ask
 
 
 def check_commands(version, folder):
-    with OldKafka(version, folder, 2, {"num.partitions": 3, "default.replication.factor": 2}) as old:
+    with OldKafka(version, folder, 2, {"num.partitions": 3, "default.replication.factor": 2, "log.retention.hours": 720}) as old:
         old.start().add_user("app@example", "secret")
         controller = until(lambda: ask(old, "Metadata", 4, {"Topics": []})["ControllerId"] + 1, "a controller") - 1
         address = old.brokers[2 - controller].address
@@ -45,8 +45,11 @@ def check_commands(version, folder):
         since("2.6", "quota list", "1000000")
         since("2.7", "user list", "app@example")
         since("3.0", "txn list")
+        run("topic create inheriting")
+        shows("topic list", "inheriting")
         export = run("export")
         assert "User:app" in export.stdout
+        assert "log.retention.ms=2592000000" in export.stderr
         assert "message.downconversion.enable, which Kafka 4 and Dohle do not know" in export.stderr
         for release, section in (("2.6", "quotas"), ("2.7", "users")):
             visible = number_of(version) >= number_of(release)
