@@ -2,6 +2,7 @@
 #include "cli/mirror/mirror_command.h"
 #include "copy/cluster/capabilities.h"
 #include "copy/mirror/promote.h"
+#include "copy/mirror/standby/applications.h"
 #include "copy/mirror/standby/remedies.h"
 
 static void print_plan(struct out *out, struct mirror *mirror)
@@ -72,6 +73,8 @@ static int run_on(struct cli *cli, struct mirror *mirror)
     if (cli_has(cli, "from")) {
         code = cli_flush(cli);
         capabilities_print_not_visible(&mirror->from, COPY_WARNING);
+        applications_warn_about_access(mirror);
+        applications_warn_about_consumers(mirror);
     } else {
         struct readiness readiness = mirror_readiness(mirror);
         print_losses(&cli->out, &readiness);

@@ -1,6 +1,7 @@
 /* mirror_status.c - `dohle mirror status`. */
 #include "cli/mirror/mirror_command.h"
 #include "copy/cluster/capabilities.h"
+#include "copy/mirror/standby/applications.h"
 #include "copy/mirror/standby/remedies.h"
 #include "copy/mirror/status.h"
 #include "text/json_writer.h"
@@ -104,10 +105,12 @@ static int run_on(struct cli *cli, struct mirror *mirror)
         print_topic(cli, &status, i);
     if (!cli_has(cli, "json")) print_verdict(&cli->out, &status, &verdict);
     if (cli_flush(cli) != CLI_OK) return CLI_FAILED;
-    if (cli_has(cli, "from"))
+    if (cli_has(cli, "from")) {
         capabilities_print_not_visible(&mirror->from, COPY_WARNING);
-    else
+        applications_warn_about_access(mirror);
+    } else {
         mirror_print_missing(mirror, &status.readiness);
+    }
     mirror_print_problems(mirror);
     remedies_print_leftovers(mirror);
     if (verdict.late_count > 0 && verdict.failed_count == 0 && !cli_has(cli, "json"))

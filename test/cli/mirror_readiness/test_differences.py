@@ -247,3 +247,22 @@ def test_a_prefix_does_not_bring_back_a_deleted_topic(prod, standby):
     output = mirror("promote", prod, standby, "--yes", "--topic", "orders*")
     assert '"orders.old" stays read-only' in output and "promoted: topics 1" in output
     assert "promoted: topics 1" in mirror("promote", prod, standby, "--yes", "--topic", "orders.old")
+
+
+def test_a_promotion_warns_about_a_consumer_that_still_runs(prod, standby):
+    with subprocess.Popen([DOHLE, "consume", "orders", "--follow", "--group", "live", "-b", prod.address], stdout=subprocess.DEVNULL) as consumer:
+        try:
+            until(lambda: committed(prod, "live", "orders") == 4)
+            mirror("run", prod, standby, "--once")
+            assert 'members in the source: 1, such as "live"' in mirror("promote", prod, standby, "--yes")
+        finally:
+            consumer.terminate()
+
+
+def test_a_standby_that_denies_what_the_source_allows_gets_a_warning():
+    settings = SETTINGS | {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS"}
+    with Node(settings | {"allow.everyone.if.no.acl.found": "true"}) as prod, Node(settings) as standby:
+        create(prod, "orders")
+        mirror("run", prod, standby, "--once")
+        for command in ("status",), ("promote", "--yes"):
+            assert "compare allow.everyone.if.no.acl.found" in mirror(command[0], prod, standby, *command[1:])
