@@ -49,6 +49,11 @@ static void plan_user(struct declare_plan *plan, const struct declare_user *user
                 plan, user->place,
                 "user \"%s\" keeps its password for the other mechanism; --set-passwords sets both",
                 name);
+        else if (existing != 0 && plan->options.warns_of_new_access && !plan->is_verification)
+            declare_notice(
+                plan, user->place,
+                "giving user \"%s\" the declared password for SCRAM-SHA-512, which it lacks in this existing cluster; if that password is outdated, run `dohle user set %s`",
+                name, name);
         declare_add_change(plan, DECLARE_USERS, existing != 0 ? DECLARE_ALTER : DECLARE_CREATE,
                            user->name)
             ->item = user;

@@ -111,3 +111,11 @@ def test_a_start_that_brings_back_a_user_or_an_acl_warns_and_audits(tmp_path, mo
         for command in user, acl:
             check_dohle(*shlex.split(command), "-b", node.address, "--timeout", 60)
         assert "alice" not in dohle(node, "export")
+
+
+def test_a_start_that_brings_back_one_mechanism_warns(tmp_path, monkeypatch):
+    monkeypatch.setenv("ALICE_PASSWORD", "secret")
+    with Node(options=("--declare", write(tmp_path, USER))) as node:
+        dohle(node, "user delete alice --mechanism SCRAM-SHA-512")
+        restart(node)
+        assert len(re.findall(r" warn .*SCRAM-SHA-512.*`dohle user set alice`", Path(node.log.name).read_text())) == 1
