@@ -178,6 +178,26 @@ static void complete_prefix(struct declaration *d, struct declare_prefix *prefix
         &d->arena, "the files declare no topic within \"%.300s\"", sasl_string(prefix->name)));
 }
 
+/* A pattern that was written relative to its prefix would let a deletion through. The ACLs of a
+ * declared user can have any name. */
+static void check_exclusion(struct declaration *d, const struct declare_exclusion *exclusion)
+{
+    struct view rest = exclusion->pattern;
+    struct view head = sasl_until(&rest, '*');
+    if (d->prefixes.count == 0) return;
+    declare_foreach (prefix, d->prefixes)
+        if (declare_has_prefix(head, prefix->name) ||
+            (!rest.null && declare_has_prefix(prefix->name, head)))
+            return;
+    const char *text = sasl_string(declare_format(
+        &d->arena, "this matches no name within a prefix; did you mean \"%.300s%.300s\"?",
+        sasl_string(d->prefixes.items->name), sasl_string(exclusion->pattern)));
+    if (d->principals.count == 0)
+        declare_fail(d, exclusion->place, "%s", text);
+    else
+        declare_warn(d, exclusion->place, "%s", text);
+}
+
 const struct declare_gap *declare_find_gap(const struct declaration *declaration,
                                            enum declare_gap_kind kind,
                                            struct view name)
@@ -214,6 +234,8 @@ bool declaration_complete(struct declaration *declaration)
     check_not_empty(d);
     declare_foreach (prefix, d->prefixes)
         complete_prefix(d, prefix);
+    declare_foreach (exclusion, d->exclusions)
+        check_exclusion(d, exclusion);
     DECLARE_SORT(d->acls, declare_compare_acls);
     declare_foreach (acl, d->acls)
         if (kept == 0 || declare_compare_acls(acl, &d->acls.items[kept - 1]) != 0)

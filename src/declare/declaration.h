@@ -122,10 +122,15 @@ struct declare_prefix {
     struct declare_gap gap; /* What the files lack within it. */
 };
 
+struct declare_exclusion {
+    struct view pattern;
+    struct declare_place place;
+};
+
 struct declaration {
     struct arena arena;
-    DECLARE_LIST(struct declare_prefix) prefixes; /* Of the names that may be deleted. */
-    DECLARE_LIST(struct view) exclusions;         /* Patterns of those that may not. */
+    DECLARE_LIST(struct declare_prefix) prefixes;      /* Of the names that may be deleted. */
+    DECLARE_LIST(struct declare_exclusion) exclusions; /* Of those that may not. */
     DECLARE_LIST(struct view) principals;      /* Sorted. Of the users, also those without SCRAM. */
     DECLARE_LIST(struct declare_topic) topics; /* In the order of their declaration. */
     DECLARE_LIST(struct declare_schema) schemas; /* Each after those that it references. */

@@ -299,7 +299,7 @@ static void read_exclusion(struct declaration *d, declare_field *item)
         declare_fail(d, item->place,
                      "\"exclude\" takes whole names; for a prefix, write \"%.300s*\"",
                      sasl_string(pattern));
-    *DECLARE_ADD(&d->arena, d->exclusions) = pattern;
+    *DECLARE_ADD(&d->arena, d->exclusions) = (struct declare_exclusion){pattern, item->place};
 }
 
 static void read_each(struct declaration *d,

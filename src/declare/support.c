@@ -151,8 +151,8 @@ bool declare_is_excluded(const struct declaration *d, struct view name)
     char text[INT16_MAX + 1];
     if (d->exclusions.count == 0) return false;
     (void)snprintf(text, sizeof(text), "%.*s", SASL_ARG(name));
-    declare_foreach (pattern, d->exclusions)
-        if (fnmatch(sasl_string(*pattern), text, 0) == 0) return true;
+    declare_foreach (exclusion, d->exclusions)
+        if (fnmatch(sasl_string(exclusion->pattern), text, 0) == 0) return true;
     return false;
 }
 

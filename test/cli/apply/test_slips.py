@@ -26,6 +26,7 @@ REFUSED = {
     "exclude": ("prefix: a.\nexclude:\n", '"exclude" is empty'),
     "exclude-list": ("prefix: a.\nexclude: []", "empty list"),
     "exclude-prefix": ("exclude: hr.eu.", r'"hr.eu.\*"'),
+    "exclude-relative": ("prefix: shop.\nexclude: eu.*", r':2: .*"shop.eu.\*"'),
     "exclude-regex": ("exclude: .*-dlq", r"only \* is special"),
     "principal": ("acls: {principal: 'User:${APP}', allow: read, topic: a}", '"principal" has a placeholder'),
     "topic": ("acls: {principal: 'User:a', deny: read, topic: $TOPIC.in}", '"topic" has a placeholder'),
