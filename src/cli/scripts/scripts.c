@@ -70,7 +70,7 @@ static int refuse_class(struct cli *cli, const char *name)
         (void)cli_fail(cli, CLI_FAILED, "%s is not supported",
                        name != NULL ? name : "a call without a class");
         cli_hint(cli, "--help lists the classes that work without Java; to start a server, use "
-                      "kafka-server-start or `dohle start`");
+                      "kafka-server-start or `dohle start`, and to read its files, `dohle log`");
     }
     int code = asks && cli_flush(cli) == CLI_OK ? CLI_OK : CLI_FAILED;
     cli->command = NULL;
