@@ -3,6 +3,7 @@
 #include "core/config.h"
 #include "core/config_login.h"
 #include "core/join.h"
+#include "gen/alter_user_scram_credentials_request.h"
 #include "sys/clock.h"
 #include "text/json.h"
 #include "text/json_writer.h"
@@ -38,6 +39,8 @@ static bool is_secret_bytes(const struct wire_field *field)
 static void redact(const struct wire_struct *shape, uint8_t *value)
 {
     const struct view *name = NULL;
+    if (shape == &wire_alter_user_scram_credentials_request_scram_credential_upsertion_shape)
+        *(struct view *)(void *)(value + shape->tags_offset) = VIEW_EMPTY; /* Imported keys. */
     for (uint32_t i = 0; i < shape->field_count; i++) {
         const struct wire_field *field = wire_struct_field(shape, i);
         void *slot = value + field->offset;
