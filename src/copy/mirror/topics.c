@@ -202,6 +202,16 @@ static bool has_been_source(const struct mirror *mirror)
     return false;
 }
 
+/* A topic never loses a partition. One that was only added to the copy has no records. The
+ * stored condition outlasts the checkpoints, which expire. */
+static bool has_lost_partitions(const struct mirror_topic *topic)
+{
+    for (uint32_t i = topic->source->partitions.count; i < topic->local->partitions.count; i++)
+        if (topic->partitions[i].stored.end > 0 || topic->stored.condition == CONDITION_RECREATED)
+            return true;
+    return false;
+}
+
 enum copy_result mirror_survey(struct mirror *mirror)
 {
     forget_survey(mirror);
@@ -228,6 +238,7 @@ enum copy_result mirror_survey(struct mirror *mirror)
             mirror, mirror_peek_checkpoints(&mirror->from, &mirror->arena, &mirror->reverse));
     if (result != COPY_OK) return result;
     backup_foreach (topic, mirror->topics) {
+        if (mirror_lacks_id(topic) && has_lost_partitions(topic)) topic->state = MIRROR_RECREATED;
         note_source_epoch(mirror, topic);
         differences_begin(mirror, topic);
     }

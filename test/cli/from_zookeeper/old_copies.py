@@ -230,6 +230,25 @@ def test_a_mirror_stops_at_a_topic_that_was_recreated_while_it_did_not_run(kafka
     assert client.records(node, topic) == client.records(kafka, topic) and client.configs(node, topic)["retention.ms"] == "60000"
 
 
+def test_a_mirror_stops_at_a_topic_that_was_recreated_with_fewer_partitions(kafka, node, topic):
+    client.create(kafka, topic, 2)
+    client.write(kafka, topic, b"old", partition=1)
+    mirror("run", kafka, node, "--once", "--topic", topic)
+    dohle("topic", "alter", topic, "--partitions", 3, "-b", node.address)
+    client.offset(node, topic, 2)
+    for _ in range(2):  # A partition that only the copy has ever had is no sign of a new topic.
+        mirror("run", kafka, node, "--once", "--topic", topic)
+    recreate(kafka, topic, [b"new"], 1, {"retention.ms": 60000})
+    for _ in range(2):
+        output = mirror("run", kafka, node, "--once", "--topic", topic, status=1)
+        assert "recreated" in output
+    mirror("promote", kafka, node, "--yes", status=1)
+    assert client.values(node, topic) == [b"old"] and client.configs(node, topic)["retention.ms"] == str(YEAR_MS)
+    run_hint(output, "topic delete")
+    mirror("run", kafka, node, "--once", "--topic", topic)
+    assert client.records(node, topic) == client.records(kafka, topic)
+
+
 @pytest.mark.parametrize(("kind", "count", "configs"), [("v1", 20, {}), ("v2", 20, {}), ("v2", 1, {"retention.ms": 60000})])
 def test_a_running_mirror_stops_at_a_topic_that_was_recreated_between_two_fetches(kafka, node, topic, kind, count, configs):
     client.create(kafka, topic, 1, format_of(kind))
