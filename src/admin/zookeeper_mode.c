@@ -5,6 +5,8 @@
 #include <stdlib.h>
 
 #include "gen/api/keys.h"
+#include "gen/describe_groups_request.h"
+#include "gen/describe_groups_response.h"
 
 bool zookeeper_mode(const struct talk *talk)
 {
@@ -45,6 +47,35 @@ const char *zookeeper_mode_first_release(const struct wire_message *request)
     case API_LIST_TRANSACTIONS: return "3.0";
     default: return NULL;
     }
+}
+
+bool zookeeper_mode_add_group_states(struct talk *talk,
+                                     int32_t broker,
+                                     const struct list_groups_response *list)
+{
+    struct list_groups_response_listed_group *groups = list->groups.items;
+    int32_t count = list->groups.count;
+    if (!zookeeper_mode(talk) || count <= 0 || groups->group_state.size > 0) return true;
+    struct describe_groups_request request = {
+        .groups.items = talk_get(talk, (size_t)count * sizeof(struct view)), .groups.count = count};
+    if (request.groups.items == NULL) return false;
+    for (int32_t i = 0; i < count; i++) {
+        request.groups.items[i] = groups[i].group_id;
+        groups[i].group_state = VIEW("Unknown");
+    }
+    const struct describe_groups_response *response =
+        talk_try(talk, TALK_BROKER(broker),
+                 &(struct talk_question){&wire_describe_groups_request, &request, 5, NULL});
+    for (int32_t i = 0; response != NULL && i < response->groups.count; i++) {
+        const struct describe_groups_response_described_group *found = &response->groups.items[i];
+        /* Old releases respond in any order. */
+        for (int32_t k = 0; found->error_code == KAFKA_NONE && k < count; k++) {
+            if (!view_equal(groups[(i + k) % count].group_id, found->group_id)) continue;
+            groups[(i + k) % count].group_state = found->group_state;
+            break;
+        }
+    }
+    return response != NULL;
 }
 
 struct view zookeeper_mode_user_name(struct talk *talk, struct view name)

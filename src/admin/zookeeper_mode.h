@@ -2,6 +2,7 @@
 #pragma once
 
 #include "admin/talk.h"
+#include "gen/list_groups_response.h"
 
 #define LEADER_AND_ISR_KEY 4 /* Only a controller that uses ZooKeeper sends it. */
 
@@ -13,6 +14,12 @@ bool zookeeper_mode_needs_controller(const struct wire_message *request);
 
 /* The first release of Kafka that has the request in that mode, such as "2.7". NULL: unknown. */
 const char *zookeeper_mode_first_release(const struct wire_message *request);
+
+/* Fills in the states that ListGroups lacks before Kafka 2.6. `list` is the response of `broker`. A
+ * group that cannot be described is "Unknown". False: see `talk->problem`. */
+MUST_USE bool zookeeper_mode_add_group_states(struct talk *talk,
+                                              int32_t broker,
+                                              const struct list_groups_response *list);
 
 /* A user's name from DescribeUserScramCredentials, which some releases return with the percent
  * encoding of ZooKeeper's paths. The result is `name`, or is in the arena. */

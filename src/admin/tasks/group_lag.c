@@ -4,6 +4,7 @@
 #include "admin/tasks/group.h"
 
 #include "admin/tasks/group_share_offsets.h"
+#include "admin/zookeeper_mode.h"
 #include "gen/list_groups_request.h"
 #include <stdio.h>
 
@@ -132,6 +133,10 @@ static bool add_groups_of(struct talk *talk, const struct talk_call *call, struc
         talk_report(talk, TALK_ERROR, "%s: %s", what, call->problem);
         return false;
     }
+    bool has_states = zookeeper_mode_add_group_states(talk, call->to.number, response);
+    if (!has_states)
+        talk_report(talk, TALK_ERROR, "the states of the groups of broker %d are missing: %s",
+                    call->to.number, talk->problem);
     size_t more = (size_t)MAX(response->groups.count, 0);
     struct list_groups_response_listed_group *grown =
         talk_get(talk, (list->count + more) * sizeof(*grown));
@@ -140,7 +145,7 @@ static bool add_groups_of(struct talk *talk, const struct talk_call *call, struc
     if (more > 0) memcpy(grown + list->count, response->groups.items, more * sizeof(*grown));
     *list = (struct group_list){grown, list->count + more};
     if (response->error_code != KAFKA_NONE) (void)talk_fail(talk, what, response->error_code);
-    return response->error_code == KAFKA_NONE;
+    return has_states && response->error_code == KAFKA_NONE;
 }
 
 bool group_list(struct talk *talk, struct group_list *out)

@@ -1,4 +1,5 @@
 /* restore_groups.c - commits the offsets of a restore point's groups. */
+#include "admin/zookeeper_mode.h"
 #include "copy/restore/restore_inside.h"
 #include "gen/alter_share_group_offsets_request.h"
 #include "gen/alter_share_group_offsets_response.h"
@@ -29,6 +30,8 @@ enum copy_result restore_check_groups(void *context)
         const struct list_groups_response *response =
             brokers_ask(&restore->brokers, broker->node_id, &wire_list_groups_request, &request, 5);
         if (response == NULL) return COPY_RETRY;
+        if (!zookeeper_mode_add_group_states(&restore->brokers.talk, broker->node_id, response))
+            return brokers_later(&restore->brokers, "%s", restore->brokers.talk.problem);
         backup_foreach (in, response->groups) {
             if (view_is(in->group_state, "Empty") || view_is(in->group_state, "Dead")) continue;
             backup_foreach (group, restore->state.groups)

@@ -1,4 +1,6 @@
 """The everyday commands, sent to the broker that is not the controller."""
+import subprocess
+
 from dohle import check_dohle, run_dohle, until
 from old_kafka import OldKafka, number_of
 from topic_client import ask
@@ -31,6 +33,14 @@ def check_commands(version, folder):
         assert run("consume orders --group billing").stdout == "a\nb\n"
         run("group reset-offsets billing --topic orders --to-earliest")
         shows("group describe billing", "orders")
+        shows("group list", "Empty")
+        with subprocess.Popen(["kcat", "-b", address, "-G", "running", "orders"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as consumer:
+            try:
+                shows("group list", "Stable")
+            finally:
+                consumer.kill()
+        run(f"backup create {folder}/archive")
+        run(f"restore {folder}/archive --offsets-only --overwrite-offsets --group billing --yes")
         run("topic delete-records orders --partition 0 --before-offset 1 --yes")
         assert run("consume orders").stdout == "b\n"
         run("group delete billing")
