@@ -7,6 +7,9 @@
 #include "gen/api/keys.h"
 #include "gen/describe_groups_request.h"
 #include "gen/describe_groups_response.h"
+#include "gen/describe_user_scram_credentials_request.h"
+#include "gen/describe_user_scram_credentials_response.h"
+#include "security/sasl/text.h"
 
 bool zookeeper_mode(const struct talk *talk)
 {
@@ -78,9 +81,9 @@ bool zookeeper_mode_add_group_states(struct talk *talk,
     return response != NULL;
 }
 
-struct view zookeeper_mode_user_name(struct talk *talk, struct view name)
+static struct view percent_decoded(struct talk *talk, struct view name)
 {
-    uint8_t *decoded = zookeeper_mode(talk) ? talk_get(talk, name.size + 1) : NULL;
+    uint8_t *decoded = talk_get(talk, name.size + 1);
     uint32_t size = 0;
     if (decoded == NULL) return name;
     for (uint32_t at = 0; at < name.size; at++) {
@@ -96,4 +99,20 @@ struct view zookeeper_mode_user_name(struct talk *talk, struct view name)
         }
     }
     return view_of(decoded, size);
+}
+
+/* A release that encodes the names does not find a user under the name that it has listed. */
+bool zookeeper_mode_decode_user(struct talk *talk, struct view *name)
+{
+    struct describe_user_scram_credentials_request_user_name user = {.name = *name};
+    const struct describe_user_scram_credentials_request request = {.users.items = &user,
+                                                                    .users.count = 1};
+    if (!zookeeper_mode(talk) || !sasl_contains(*name, "%")) return true;
+    const struct describe_user_scram_credentials_response *response = talk_try(
+        talk, TALK_ANY,
+        &(struct talk_question){&wire_describe_user_scram_credentials_request, &request, 0, NULL});
+    if (response != NULL && response->results.count == 1 &&
+        response->results.items->error_code == KAFKA_RESOURCE_NOT_FOUND)
+        *name = percent_decoded(talk, *name);
+    return response != NULL;
 }

@@ -21,6 +21,7 @@ MUST_USE bool zookeeper_mode_add_group_states(struct talk *talk,
                                               int32_t broker,
                                               const struct list_groups_response *list);
 
-/* A user's name from DescribeUserScramCredentials, which some releases return with the percent
- * encoding of ZooKeeper's paths. The result is `name`, or is in the arena. */
-struct view zookeeper_mode_user_name(struct talk *talk, struct view name);
+/* Corrects a name from the list of DescribeUserScramCredentials, which some releases return with
+ * the percent encoding of ZooKeeper's paths. A changed name is in the arena. False: see
+ * `talk->problem`. */
+MUST_USE bool zookeeper_mode_decode_user(struct talk *talk, struct view *name);

@@ -19,9 +19,11 @@ const struct describe_user_scram_credentials_response *users_describe(struct tal
     const struct describe_user_scram_credentials_response *response = talk_ask(
         talk, TALK_ANY,
         &(struct talk_question){&wire_describe_user_scram_credentials_request, &request, 0, NULL});
-    for (int32_t i = 0; response != NULL && i < response->results.count; i++)
-        response->results.items[i].user =
-            zookeeper_mode_user_name(talk, response->results.items[i].user);
+    for (int32_t i = 0; response != NULL && i < response->results.count; i++) {
+        if (zookeeper_mode_decode_user(talk, &response->results.items[i].user)) continue;
+        talk_report(talk, TALK_ERROR, "%s", talk->problem);
+        return NULL;
+    }
     return response;
 }
 

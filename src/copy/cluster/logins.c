@@ -9,27 +9,10 @@
 #include "copy/selection.h"
 #include "gen/describe_user_scram_credentials_request.h"
 #include "gen/describe_user_scram_credentials_response.h"
-#include "security/sasl/text.h"
 
 static int compare_logins(const void *a, const void *b)
 {
     return view_compare(((const struct login *)a)->user, ((const struct login *)b)->user);
-}
-
-/* Some releases list the percent-encoded names that ZooKeeper has. Those do not find a user under
- * the name that they have listed. */
-static enum copy_result decode_name(struct brokers *brokers, struct arena *arena, struct view *name)
-{
-    struct describe_user_scram_credentials_request_user_name user = {.name = *name};
-    const struct describe_user_scram_credentials_request request = {.users.items = &user,
-                                                                    .users.count = 1};
-    if (!zookeeper_mode(&brokers->talk) || !sasl_contains(*name, "%")) return COPY_OK;
-    const struct describe_user_scram_credentials_response *response =
-        brokers_ask(brokers, -1, &wire_describe_user_scram_credentials_request, &request, 0);
-    if (response == NULL || response->results.count != 1) return COPY_RETRY;
-    if (response->results.items->error_code == KAFKA_RESOURCE_NOT_FOUND)
-        *name = backup_copy(arena, zookeeper_mode_user_name(&brokers->talk, *name));
-    return COPY_OK;
 }
 
 enum copy_result logins_read(struct brokers *brokers, struct arena *arena, struct logins *out)
@@ -42,19 +25,15 @@ enum copy_result logins_read(struct brokers *brokers, struct arena *arena, struc
     if (response == NULL) return COPY_RETRY;
     out->is_hidden = response->error_code != KAFKA_NONE;
     backup_foreach (in, response->results) {
-        struct login login = {.user = backup_copy(arena, in->user)};
+        struct view user = in->user;
+        if (!zookeeper_mode_decode_user(&brokers->talk, &user))
+            return brokers_later(brokers, "%s", brokers->talk.problem);
+        struct login login = {.user = backup_copy(arena, user)};
         backup_foreach (credential, in->credential_infos)
             login.mechanisms |= 1U << (credential->mechanism & 7);
-        *BACKUP_ADD(arena, out->list) = login;
+        if (!selection_matches(&brokers->job->options.exclude_user, user))
+            *BACKUP_ADD(arena, out->list) = login;
     }
-    uint32_t count = 0;
-    backup_foreach (login, out->list) {
-        enum copy_result result = decode_name(brokers, arena, &login->user);
-        if (result != COPY_OK) return result;
-        if (!selection_matches(&brokers->job->options.exclude_user, login->user))
-            out->list.items[count++] = *login;
-    }
-    out->list.count = count;
     sort_items(out->list.items, out->list.count, sizeof(struct login), compare_logins);
     return COPY_OK;
 }

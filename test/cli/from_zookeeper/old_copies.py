@@ -187,6 +187,16 @@ def test_missing_users_name_the_import(kafka, node):
     assert ("dohle user import FILE" in output) != is_before(kafka, 2, 7)
 
 
+def test_a_percent_sign_stays_in_the_name_of_a_user(kafka):
+    if is_before(kafka, 2, 7):
+        return
+    add_user(kafka, "a%41")
+    try:
+        assert {line.split()[0] for line in dohle("user", "list", "-b", kafka.address).splitlines()} == {"a%41", *USERS}
+    finally:
+        dohle("user", "delete", "a%41", "-b", kafka.address)
+
+
 def test_an_open_transaction_delays_a_promotion(kafka, node, topic):
     client.create(kafka, topic)
     transaction, archive = client.Transaction(kafka, "open", topic, b"late"), new_archive()
