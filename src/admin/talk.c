@@ -148,11 +148,26 @@ bool talk_backoff(struct talk *talk, int64_t reserve_ms)
 
 /* ---- connections ----------------------------------------------------------------------------- */
 
+/* A broker with ZooKeeper accepts requests before the controller has sent it any metadata. Its
+ * empty lists do not mean that the cluster has no topics or groups. */
+static int await_metadata(struct talk *talk)
+{
+    while (zookeeper_mode(talk) && talk->metadata->brokers.count <= 0) {
+        if (talk_backoff(talk, 0)) continue;
+        talk_report(talk, TALK_ERROR, "the broker at %s has no metadata from its controller yet",
+                    talk->config.bootstrap);
+        talk_report(talk, TALK_HINT,
+                    "give another broker's address, or check the controller and ZooKeeper");
+        return TALK_FAILED;
+    }
+    return TALK_OK;
+}
+
 int talk_connect(struct talk *talk, bool wait)
 {
     const char *servers = talk->config.bootstrap;
     struct talk_call call = {.fail_fast = !wait, .backoff_ms = 2 * PAUSE_MIN_MS};
-    if (talk_try_metadata_call(talk, &call)) return TALK_OK;
+    if (talk_try_metadata_call(talk, &call)) return await_metadata(talk);
     if (call.progress.worst_cause >= RETRY_LOST) {
         talk_report(talk, TALK_ERROR, "%s", talk->problem);
         if (call.failure == DIAL_LACKING)

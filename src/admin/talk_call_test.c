@@ -43,8 +43,9 @@ static struct world {
     } links[64];
     int link_count, open_count;
     int requests[API_KEY_END];
-    uint8_t topic_id; /* Of the topic "t". */
-    bool recreates;   /* A client creates the topic again as soon as it is deleted. */
+    int64_t metadata_ms; /* If not 0, the brokers use ZooKeeper, and list nothing until then. */
+    uint8_t topic_id;    /* Of the topic "t". */
+    bool recreates;      /* A client creates the topic again as soon as it is deleted. */
     int32_t
         successor; /* If not 0, it replaces broker 2 as leader and coordinator after a second. */
 } world;
@@ -95,10 +96,10 @@ static struct view respond(const struct wire_api *api, struct view request)
         struct api_versions_response *out = body;
         out->api_keys.items = versions;
         for (int key = 0; key < API_KEY_END; key++)
-            if (key != LEADER_AND_ISR_KEY)
+            if (key != LEADER_AND_ISR_KEY || world.metadata_ms != 0)
                 versions[out->api_keys.count++] = (struct api_versions_response_api_version){
                     .api_key = (int16_t)key, .max_version = 12};
-    } else if (api->key == API_METADATA) {
+    } else if (api->key == API_METADATA && world.now_ms >= world.metadata_ms) {
         struct metadata_response *out = body;
         out->brokers.items = brokers;
         for (int id = 1; id <= BROKERS; id++)
@@ -309,6 +310,24 @@ static void test_a_cancelled_call_leaves_no_response_behind(void **state)
     assert_int_equal(talk_broker_connections(&world.talk, 2), 2);
 }
 
+static int connect_again(void)
+{
+    const struct client_transport *transport = world.talk.transport;
+    talk_close(&world.talk);
+    talk_init(&world.talk, &world.mem, ignore_message, TIMEOUT_MS);
+    world.talk.transport = transport;
+    world.talk.config.bootstrap = "broker:1";
+    return talk_connect(&world.talk, false);
+}
+
+static void test_a_broker_without_metadata_is_no_empty_cluster(void **state)
+{
+    world.metadata_ms = TIMEOUT_MS + TIMEOUT_MS / 2;
+    assert_int_equal(connect_again(), TALK_FAILED);
+    assert_int_equal(connect_again(), TALK_OK);
+    assert_int_equal(world.talk.metadata->topics.count, 1);
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -325,6 +344,7 @@ int main(void)
         CASE(test_reads_are_repeated_within_the_budget),
         CASE(test_a_lost_deletion_is_checked_and_never_repeated),
         CASE(test_a_cancelled_call_leaves_no_response_behind),
+        CASE(test_a_broker_without_metadata_is_no_empty_cluster),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
