@@ -181,8 +181,9 @@ static enum copy_result pass_span(struct cluster_source *from,
                                   const struct span *span)
 {
     struct backup_partition *partition = task->partition;
-    struct backup_chunk chunk = {task->topic->name, task->index, partition->generation,
-                                 partition->end,    span->end,   .records = span->records};
+    struct backup_chunk chunk = {
+        task->topic->name, task->index, partition->generation,
+        partition->end,    span->end,   .records = span_count_records(span, from->arena->mem)};
     struct batch_scan scan = batch_scan_of(span->batches);
     struct batch_header header;
     struct view batch;

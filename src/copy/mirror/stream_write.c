@@ -100,7 +100,8 @@ void stream_write(struct streams *streams,
 {
     struct backup_partition *copy = &partition->copy;
     struct append append = {partition->topic->target, partition->index, partition,
-                            .size_bytes = span->batches.size, .records = span->records};
+                            .size_bytes = span->batches.size,
+                            .records = span_count_records(span, streams->arena.mem)};
     enum rebuild_result result = REBUILD_MORE;
     struct sink sink;
     assert(span->end == copy->end);

@@ -136,6 +136,15 @@ def test_a_backup_has_all_that_the_source_shows(kafka, node):
     check_copy(kafka, node)
 
 
+@pytest.mark.parametrize("kind", FORMATS)
+def test_the_records_of_a_compressed_old_message_are_counted(kafka, node, topic, kind):
+    client.create(kafka, topic, 1, format_of(kind))
+    client.write(kafka, topic, b"a", b"b", b"c", compress="gzip")
+    client.write(kafka, topic, b"d")
+    assert "new records 4 " in mirror("run", kafka, node, "--once", "--topic", topic)
+    assert backup(new_archive(), kafka, "--topic", topic)["addedRecords"] == 4
+
+
 def test_what_is_not_visible_is_neither_deleted_nor_a_leftover(kafka, node):
     for name in (*USERS, "carol"):
         add_user(node, name)
