@@ -556,6 +556,8 @@ static const char *hint_for(rd_kafka_resp_err_t error)
         return "a compacted topic needs a key in every record, and a topic with schema validation needs --value-schema or --key-schema; one invalid record fails its whole batch";
     case RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP:
         return "see the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms; one invalid record fails its whole batch";
+    case RD_KAFKA_RESP_ERR_UNSUPPORTED_FOR_MESSAGE_FORMAT:
+        return "a topic with a message.format.version before 0.11 needs -X enable.idempotence=false";
     case RD_KAFKA_RESP_ERR__INCONSISTENT:
         return "see what is missing with `dohle consume`, and prevent this with -X max.in.flight=1";
     default: return NULL;

@@ -44,6 +44,11 @@ def check_commands(version, folder):
         run("topic delete-records orders --partition 0 --before-offset 1 --yes")
         assert run("consume orders").stdout == "b\n"
         run("group delete billing")
+        if number_of(version) < (3, 0):
+            run("topic create legacy --partitions 1 --config message.format.version=0.10.2")
+            shows("topic describe legacy", "1 partition")
+            assert "-X enable.idempotence=false" in run("produce legacy", input="a\n", status=1).stderr
+            run("produce legacy -X enable.idempotence=false", input="a\n")
         run("acl add User:app read topic:orders")
         shows("acl list", "User:app")
         shows("topic usage orders", "orders")
