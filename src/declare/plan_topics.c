@@ -357,6 +357,14 @@ static void check_replicas(struct declare_plan *plan,
             name, topic->replicas, replicas);
 }
 
+/* Whether the config keeps records that the cluster's default for it may delete. */
+static bool retains_records(const configs_entry *entry)
+{
+    if (view_is(entry->name, "cleanup.policy"))
+        return !config_list_has(entry->value, VIEW("delete"));
+    return view_is(entry->name, "retention.ms") || view_is(entry->name, "retention.bytes");
+}
+
 static void plan_configs(struct declare_plan *plan,
                          const struct declare_topic *topic,
                          const struct topics_result *found)
@@ -382,6 +390,11 @@ static void plan_configs(struct declare_plan *plan,
         show(plan, topic, reason == NULL ? DECLARE_UNSET : DECLARE_KEEP, reason,
              (struct declare_property){entry->name, entry->value, VIEW_NULL});
         if (reason != NULL) continue;
+        if (retains_records(entry))
+            declare_notice(
+                plan, topic->place,
+                "without its own %.*s, topic \"%s\" may lose records to the cluster's retention; to keep the config, declare it",
+                SASL_ARG(entry->name), sasl_string(topic->name));
         if (topic->empty_config.line > 0)
             declare_refuse_empty(
                 plan, &(struct declare_gap){topic->empty_config, "\"config\" is empty", 0});
