@@ -62,6 +62,12 @@ struct restore_offset {
     int64_t restored; /* The same, or the log start offset if that is higher. */
 };
 
+/* A group that has offsets for partitions of the restored topics which the restore point lacks. */
+struct restore_kept {
+    struct view group;
+    uint32_t partition_count;
+};
+
 struct restore {
     struct copy_job *job;
     struct restore_choice choice;
@@ -77,6 +83,7 @@ struct restore {
     int64_t unreadable_point; /* That was needed, and that `point` replaces; or 0. */
     BACKUP_LIST(struct restore_loss) losses;
     BACKUP_LIST(struct restore_offset) offsets; /* Empty for RESTORE_EVERYTHING. */
+    BACKUP_LIST(struct restore_kept) kept;      /* Likewise. */
     struct restore_topic *topics;               /* Parallel to the state's; see restore_inside.h. */
 };
 

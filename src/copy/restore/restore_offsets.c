@@ -86,6 +86,7 @@ static struct backup_group plan_group(struct restore *restore,
                                       const struct offset_rows *rows)
 {
     struct backup_group changes = {group->id, .type = group->type};
+    struct restore_kept kept = {group->id, present != NULL ? present->offsets.count : 0};
     backup_foreach (offset, group->offsets) {
         const struct backup_offset *found = capture_find_offset(present, offset);
         const struct offset_row *row =
@@ -95,11 +96,13 @@ static struct backup_group plan_group(struct restore *restore,
                                          row->partition, found != NULL ? found->offset : -1,
                                          offset->offset, MAX(offset->offset, row->start)};
         *BACKUP_ADD(&restore->arena, restore->offsets) = planned;
+        if (found != NULL) kept.partition_count--;
         if (planned.present == planned.restored) continue;
         struct backup_offset *change = BACKUP_ADD(&restore->brokers.talk.arena, changes.offsets);
         *change = *offset;
         change->offset = planned.restored;
     }
+    if (kept.partition_count > 0) *BACKUP_ADD(&restore->arena, restore->kept) = kept;
     return changes;
 }
 
@@ -130,6 +133,7 @@ static enum copy_result plan_offsets(struct restore *restore, struct backup_stat
     struct backup_state present;
     *changes = (struct backup_state){0};
     restore->offsets.count = 0;
+    restore->kept.count = 0;
     enum copy_result result = restore_check_groups(restore);
     if (result == COPY_OK) result = check_partitions(restore, &rows);
     if (result == COPY_OK) result = read_present(restore, &present);

@@ -45,6 +45,14 @@ def test_newer_offsets_are_replaced_only_on_request(archive, source):
     assert committed(source, "moving", "moved-on") == 2
 
 
+def test_offsets_that_the_point_lacks_stay_with_a_warning(archive, source):
+    saved_topic(archive, source, "half-read", "half", partitions=2)
+    assert "keeps its offsets" not in restore(archive, source, "--offsets-only")
+    partition = {"PartitionIndex": 1, "CommittedOffset": 0}
+    accepted(source, "OffsetCommit", 8, {"GroupId": "half", "Topics": [{"Name": "half-read", "Partitions": [partition]}]})
+    assert 'group "half" keeps its offsets in 1 partition ' in restore(archive, source, "--offsets-only", "--overwrite-offsets")
+
+
 def test_an_offset_is_raised_to_the_log_start(archive, source):
     saved_topic(archive, source, "shortened", "slow")
     delete_group(source, "slow")
