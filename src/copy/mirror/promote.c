@@ -172,6 +172,15 @@ static void choose(struct promotion *promotion)
             *BACKUP_ADD(&mirror->arena, promotion->chosen.topics) = *topic->local;
 }
 
+static bool is_promoted_already(const struct mirror *mirror)
+{
+    backup_foreach (topic, mirror->topics)
+        if (mirror_has_copy(topic)) return false;
+    backup_foreach (topic, mirror->local.topics)
+        if (mirror_was_promoted(mirror, topic)) return true;
+    return false;
+}
+
 /* A command that has promoted only some of its topics can be repeated. */
 static int check_choice(const struct promotion *promotion)
 {
@@ -191,9 +200,12 @@ static int check_choice(const struct promotion *promotion)
     if (unmatched != NULL)
         return copy_fail(mirror->job, "--topic %s matches no mirror topic; see `%s`", unmatched,
                          status);
-    return promotion->chosen.topics.count > 0
-               ? JOB_OK
-               : copy_fail(mirror->job, "there is no mirror topic to promote; see `%s`", status);
+    if (promotion->chosen.topics.count > 0) return JOB_OK;
+    if (is_promoted_already(mirror))
+        return copy_fail(
+            mirror->job,
+            "there is no mirror topic to promote, because an earlier promotion has made them writable");
+    return copy_fail(mirror->job, "there is no mirror topic to promote; see `%s`", status);
 }
 
 /* A mirror copies group offsets while a topic is missing. After release 0.4.0, only an older

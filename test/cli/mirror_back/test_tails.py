@@ -80,6 +80,15 @@ def saved(archive, node, partition=0):
     return consumed(node, "saved", partition)
 
 
+def test_a_repeated_promotion_names_the_first(prod, standby):
+    assert "earlier promotion" not in mirror("promote", prod, standby, "--yes", status=1)
+    create(prod, "orders", 1)
+    mirror("run", prod, standby, "--once")
+    mirror("promote", prod, standby, "--yes")
+    assert "earlier promotion" in mirror("promote", prod, standby, "--yes", status=1)
+    assert "earlier promotion" in dohle("mirror", "promote", "--without-source", "--yes", "-b", standby.address, status=1)
+
+
 def test_the_topic_stays_and_the_archive_has_only_the_tail(prod, standby):
     create(prod, "orders", 2)
     for partition in range(2):
