@@ -92,8 +92,7 @@ const struct cli_command command_mirror_run = {
         "It only reads from the source. See docs/mirror.md.",
     .options = options,
     .run = run,
-    .examples = "# See which users, quotas and configs would not carry over.\n"
-                "dohle mirror run --dry-run --from prod:9092 -b standby:9092\n"
-                "# Start the mirror.\n"
-                "dohle mirror run --from prod:9092 -b standby:9092",
+    .examples = "dohle mirror run --from prod:9092 -b standby:9092\n"
+                "# Only show which users, quotas and configs would not carry over.\n"
+                "dohle mirror run --dry-run --from prod:9092 -b standby:9092",
 };

@@ -239,8 +239,9 @@ def mirroring():
         shell.replacements["standby:9092"] = standby.address
         node.cluster.create_topic("orders", 1, 1)
         shell.run("echo pear | dohle produce orders")
+        run = shell.take("mirror run")
         shell.example("mirror run", "nothing was changed")
-        with shell.background(shell.take("mirror run"), "mirror"):
+        with shell.background(run, "mirror"):
             shell.run(f"dohle consume orders -b {standby.address}", "pear")
             shell.example("mirror status", "orders")
         shell.example("mirror promote", "orders")
