@@ -75,7 +75,11 @@ int groups_read_plan(struct script *script, const char *group, struct offset_row
     struct talk *talk = &script->talk;
     struct view rest = plan_text(script);
     bool has_groups = script_count(script, "group") != 1;
-    if (rest.null) return CLI_FAILED;
+    if (rest.null) {
+        /* The exit code is 0, as in Kafka, so callers look for the error in the output. */
+        talk_report(talk, TALK_ERROR, "could not read --from-file");
+        return CLI_FAILED;
+    }
     for (uint32_t number = 1; !rest.null; number++) {
         struct plan_line line;
         bool valid = parse_line(sasl_until(&rest, '\n'), &line);

@@ -392,6 +392,7 @@ def test_offsets_of_several_groups_come_back_from_their_export(script, tmp_path)
     (tmp_path / "saved.csv").write_text(script(f"{reset} --all-topics --to-current --export --dry-run").stdout)
     script(f"{reset} --all-topics --to-offset -1 --execute")
     assert committed(script, "saved-1") == committed(script, "saved-2") == {0: 0}
+    assert "Error: " in script(f"{reset} --from-file {tmp_path}/missing.csv --execute").stdout
     script(f"{reset} --from-file {tmp_path}/saved.csv --execute")
     assert committed(script, "saved-1") == committed(script, "saved-2") == {0: 1}
 
