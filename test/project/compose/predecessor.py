@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import kafka
 import yaml
-from dohle import DOHLE, check_dohle, free_port
+from dohle import DOHLE, check_dohle, free_port, run_dohle
 from kmsg import Connection
 from nodes import JVM, READY_SECONDS, wait_for, write_properties, zookeeper
 from topic_client import try_create
@@ -105,6 +105,8 @@ def write(nodes: tuple[tuple[int, str], ...], uses_zookeeper: bool, cluster_id: 
 
         # With ZooKeeper, only the broker that is the controller creates topics.
         wait_for("Kafka's topic", lambda: any(map(create_topic, ports["broker"].values())), READY_SECONDS)
+        for port in ports["broker"].values():
+            wait_for("the topic on each broker", lambda port=port: TOPIC in run_dohle("topic", "list", "-b", f"127.0.0.1:{port}").stdout, READY_SECONDS)
         subprocess.run([DOHLE, "produce", TOPIC, *at], input="\n".join(RECORDS) + "\n", text=True, check=True)
         assert check_dohle("consume", TOPIC, *at).stdout.split() == RECORDS
     return folder
