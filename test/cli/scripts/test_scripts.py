@@ -21,6 +21,8 @@ from dohle import DOHLE, Node, check_dohle, free_port, run_dohle, until
 from nodes import Cluster
 from server_state import state_of
 
+QUOTED_DOHLE = shlex.quote(str(DOHLE))
+
 
 @pytest.fixture(scope="module")
 def node():
@@ -85,7 +87,7 @@ def test_a_refused_record_fails_the_producer(script):
 
 def test_a_closed_pipe_is_no_failure(script, node):
     script("console-producer --topic piped", "line\n" * 50000)
-    line = f"{DOHLE} kafka-console-consumer --bootstrap-server {node.address} --topic piped --from-beginning | head -1"
+    line = f"{QUOTED_DOHLE} kafka-console-consumer --bootstrap-server {node.address} --topic piped --from-beginning | head -1"
     assert subprocess.check_output(["bash", "-o", "pipefail", "-c", line], stderr=subprocess.DEVNULL) == b"line\n"
 
 
@@ -224,7 +226,7 @@ def test_a_slow_broker_shows_a_change_when_the_script_ends():
 
 def test_client_properties_come_from_a_pipe(script, node):
     script("console-producer --topic substituted", "one\ntwo\n")
-    line = f"{DOHLE} kafka-console-consumer --topic substituted --from-beginning --max-messages 2 --consumer.config <(echo bootstrap.servers={node.address})"
+    line = f"{QUOTED_DOHLE} kafka-console-consumer --topic substituted --from-beginning --max-messages 2 --consumer.config <(echo bootstrap.servers={node.address})"
     assert subprocess.check_output(["bash", "-c", line], env=os.environ | {"DOHLE_BOOTSTRAP": ","}, stderr=subprocess.DEVNULL) == b"one\ntwo\n"
 
 
@@ -252,7 +254,8 @@ def test_round_robin_partitioner(script):
 
 @pytest.mark.parametrize("source", ["true |", "</dev/null"])
 def test_empty_input_needs_no_broker(source):
-    subprocess.run(f"{source} {DOHLE} kafka-console-producer --bootstrap-server {Node().address} --topic t --max-block-ms 1000", shell=True, check=True)
+    line = f"{source} {QUOTED_DOHLE} kafka-console-producer --bootstrap-server {Node().address} --topic t --max-block-ms 1000"
+    subprocess.run(line, shell=True, check=True)
 
 
 def committed(script, group):

@@ -189,7 +189,7 @@ def test_kerberos_logins_with_a_read_only_root():
         stack.callback(os.environ.clear)
         keytab = stack.enter_context(services.kdc(Path(folder)))
         program = Path(folder, "program")
-        program.write_text(f"#!/bin/sh\nexec unshare --mount sh -ec 'mount -t tmpfs -o ro none /var/tmp; exec \"$@\"' - {DOHLE} \"$@\"\n")
+        program.write_text(f"#!/bin/sh\nexec unshare --mount sh -ec 'mount -t tmpfs -o ro none /var/tmp; exec \"$@\"' - '{DOHLE}' \"$@\"\n")
         program.chmod(0o755)
         container = stack.enter_context(Container({
             **image, "KRB5_CONFIG": os.environ["KRB5_CONFIG"], "KAFKA_LISTENERS": f"PLAINTEXT://127.0.0.1:{free_port()},SASL_PLAINTEXT://{address}",
