@@ -181,15 +181,15 @@ bool image_broker_active(const struct image *image, int32_t id)
     return broker != NULL && !broker->fenced && !broker->in_controlled_shutdown;
 }
 
-bool image_directory_online(const struct image *image, int32_t id, struct uuid directory)
+bool image_directory_online(const struct image *image, int32_t broker, struct uuid directory)
 {
-    const struct image_node *broker = image_broker(image, id);
-    if (broker == NULL) return false;
-    if (broker->directory_count == 0) return true; /* It has told none. */
+    const struct image_node *node = image_broker(image, broker);
+    if (node == NULL) return false;
+    if (node->directory_count == 0) return true; /* It has told none. */
     if (uuid_equal(directory, image_directory_unassigned)) return true;
     if (uuid_equal(directory, image_directory_migrating)) return true;
-    for (uint32_t i = 0; i < broker->directory_count; i++)
-        if (uuid_equal(broker->directories[i], directory)) return true;
+    for (uint32_t i = 0; i < node->directory_count; i++)
+        if (uuid_equal(node->directories[i], directory)) return true;
     return false;
 }
 
