@@ -22,7 +22,10 @@ endif
 # The same family, so that both kinds of object link under sanitizers.
 ifeq ($(origin CXX),default)
 CXX     = $(if $(findstring clang,$(CC)),$(subst clang,clang++,$(CC)),g++)
+# The Protobuf adapter runs with the system's libstdc++, which lacks symbols that a newer g++ uses.
+ADAPTER_CXX = $(if $(filter g++,$(CXX)),$(wildcard /usr/bin/g++))
 endif
+ADAPTER_CXX := $(or $(ADAPTER_CXX),$(CXX))
 AR     ?= ar
 NM     ?= nm
 OBJCOPY ?= objcopy
@@ -38,8 +41,13 @@ step     = $(if $(V)$(SILENT),,@printf '  %-4s %s\n' $(1) $@; )
 # Otherwise make tries its built-in rules on thousands of files, which takes over a second of every run.
 MAKEFLAGS += --no-builtin-rules
 
-# gnu17: C17 with the attributes and statement forms of gcc and clang.
-CSTD     = -std=gnu17
+# $(call known,COMPILER,LANGUAGE,FLAG): the flag, if the compiler has it.
+known    = $(shell $(1) -Werror $(3) -E -x $(2) /dev/null >/dev/null 2>&1 && echo $(3))
+# C23 and C++23. Debian 12's compilers, which build the released packages, know them only by their draft names.
+CSTD    := $(or $(call known,$(CC),c,-std=gnu23),-std=gnu2x)
+CXXSTD  := $(or $(call known,$(ADAPTER_CXX),c++,-std=c++23),-std=c++2b)
+# From gcc 15 on, an initializer leaves padding and the rest of a union unset, unless this flag is given.
+ZEROING := $(call known,$(CC),c,-fzero-init-padding-bits=all)
 # What the compiler can see, it must not pass over. Unused parameters are normal for callbacks.
 WARN     = -Wall -Wextra -Wno-unused-parameter -Wshadow -Wstrict-prototypes -Wmissing-prototypes \
            -Wpointer-arith -Wcast-qual -Wundef -Wvla -Wimplicit-fallthrough
@@ -137,9 +145,9 @@ SANFLAGS += -fsanitize=fuzzer-no-link
 endif
 # A section for each function and object, for the linker to leave out.
 SECTIONS = -ffunction-sections -fdata-sections
-CFLAGS  += -pipe $(CSTD) $(WARN) $(OPT) $(SECTIONS) $(SANFLAGS)
+CFLAGS  += -pipe $(CSTD) $(ZEROING) $(WARN) $(OPT) $(SECTIONS) $(SANFLAGS)
 # Nothing is thrown and nothing asks for a type at run time.
-CXXFLAGS += -std=c++17 -Wall -Wextra $(if $(STRICT),-Werror) $(OPT) $(SECTIONS) $(SANFLAGS) -fno-exceptions -fno-rtti
+CXXFLAGS += $(CXXSTD) -Wall -Wextra $(if $(STRICT),-Werror) $(OPT) $(SECTIONS) $(SANFLAGS) -fno-exceptions -fno-rtti
 # Packed relocations: a pointer in a table costs a bit of file instead of 24 bytes. What nobody calls
 # is left out. Symbols are bound at the start: the loader and the libraries' names need not stay mapped.
 LDFLAGS += $(SANFLAGS) $(if $(PORTABLE),,$(if $(SANFLAGS),,-static-libgcc) $(if $(TESTING),,-z pack-relative-relocs)) -Wl,-z,now -Wl,--gc-sections
@@ -235,11 +243,11 @@ ADAPTER_SOURCES := $(wildcard src/serde/*.cc)
 ADAPTER := $(B)/src/serde/protobuf_adapter.pic
 $(ADAPTER): $(ADAPTER_SOURCES) $(wildcard src/serde/protobuf_*.h) src/schemas/proto_flat.h src/text/json_tree/json_tree.h src/text/json_tree/json_number.h
 	@mkdir -p $(@D)
-	$(call step,CXX)$(CXX) -Isrc $(call cflags,protobuf) -std=c++17 -Wall -Wextra $(if $(STRICT),-Werror) -O1 -DNDEBUG $(filter-out -fPIE,$(HARDEN)) -fPIC -fvisibility=hidden \
+	$(call step,CXX)$(ADAPTER_CXX) -Isrc $(call cflags,protobuf) $(CXXSTD) -Wall -Wextra $(if $(STRICT),-Werror) -O1 -DNDEBUG $(filter-out -fPIE,$(HARDEN)) -fPIC -fvisibility=hidden \
 		$(if $(FUZZ),-g1 $(SANFLAGS)) $(addprefix -include ,$(filter-out $<,$(ADAPTER_SOURCES))) -c $< -o $@
 
 $(B)/src/serde/protobuf_adapter.so: $(ADAPTER)
-	$(call step,LINK)$(CXX) -shared $(if $(FUZZ),,-s) -Wl,-z,now,-z,relro,-z,noexecstack $^ $(call libs,protobuf) -o $@
+	$(call step,LINK)$(ADAPTER_CXX) -shared $(if $(FUZZ),,-s) -Wl,-z,now,-z,relro,-z,noexecstack $^ $(call libs,protobuf) -o $@
 
 # Another PLATFORM in the same folder needs a new archive, although no object is newer.
 $(B)/platform.$(PLATFORM):

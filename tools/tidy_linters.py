@@ -88,7 +88,7 @@ def mypy_batches(names: list[str]) -> list[list[str]]:
 def checks_of_all_c_files(names: list[str], build: Path) -> Iterator[Check]:
     if sources := [name for name in names if name.endswith((".c", ".h"))]:
         yield [str(VENV / "bin/clang-format"), "--dry-run", "-Werror", "--ferror-limit=1", *sources], sources
-    flags = ["-std=gnu17", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-Wno-unused-parameter", "-Werror", "-Isrc", f"-I{build}", "-I.", "-Itools"]
+    flags = ["-std=gnu2x", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-Wno-unused-parameter", "-Werror", "-Isrc", f"-I{build}", "-I.", "-Itools"]
     for name in sources:
         if name.endswith(".h"):
             yield ["gcc", "-fsyntax-only", *flags, "-include", name, "-x", "c", "/dev/null"], [name]
@@ -113,7 +113,7 @@ def checks(names: list[str], build: Path) -> Iterator[Check]:
     # A header is checked through the sources that include it.
     headers = "|".join(name for name in project_files() if name.endswith(".h") and name not in legacy)
     options = ["--quiet", "--config-file=.clang-tidy", *([f"--header-filter=(^|/)({headers})$"] if headers else [])]
-    flags = ["-std=gnu17", "-D_GNU_SOURCE", "-Isrc", f"-I{build}", "-I.", f"-I{build}/include"]
+    flags = ["-std=gnu23", "-D_GNU_SOURCE", "-Isrc", f"-I{build}", "-I.", f"-I{build}/include"]
     for source in files.get("c", []):
         yield [str(VENV / "bin/clang-tidy"), *options, source, "--", *flags], [source]
 

@@ -1,4 +1,6 @@
 """What clients see of a fixture, and the requests that make-fixtures and run-test share."""
+from __future__ import annotations
+
 import hashlib
 import sys
 import time
@@ -47,7 +49,7 @@ class ClusterClient:
             response for connection in self.connections
             if not error_codes(response := connection.ask(api, version, values)) & TRY_AGAIN), None))
 
-    def __enter__(self) -> "ClusterClient":
+    def __enter__(self) -> ClusterClient:
         return self
 
     def __exit__(self, *unused: object) -> None:
