@@ -28,6 +28,7 @@ The libraries below are builds of the distribution named last. The only change t
 lib/ is their library search path. They are loaded at run time and may be replaced with other
 builds. The terms of each are in PACKAGE.txt, and the texts that those refer to in common-licenses/.
 To get the source code of one, run `apt-get source SOURCE=VERSION` on that distribution.
+A library with the source "gcc" comes from that release of GCC instead, under the same terms.
 
 """
 
@@ -92,13 +93,22 @@ def static_libraries(sysroot: Path, cpu: str) -> dict[str, Path]:
     return {f"lib{name}.a": find(sysroot, cpu, f"lib{shared_names.get(name, name)}.so.*") for name in [LINKED, *re.findall(r"(?<!\S)-l(\S+)", flags)]}
 
 
+def separate_gcc_version(sysroot: Path) -> str | None:
+    """The version of the compiler whose libstdc++ is linked, unless it is the distribution's."""
+    if sysroot != Path("/") or Path(output("g++", "-print-file-name=libstdc++.a").strip()).resolve().is_relative_to("/usr/lib"):
+        return None
+    return output("g++", "-dumpfullversion").strip()
+
+
 def write_licenses(origins: dict[str, Path], sysroot: Path, licenses: Path) -> None:
     (licenses / "common-licenses").mkdir(parents=True)
     shutil.copyfile(ROOT / "LICENSE", licenses / "LICENSE")
     shutil.copyfile(ROOT / "NOTICE", licenses / "NOTICE")
     shutil.copyfile(ROOT / "web/console/vendor/LICENSE", licenses / "uplot.txt")
     rows = [["FILE", "PACKAGE", "SOURCE", "VERSION"]]
-    packages = owners(sysroot, list(origins.values()))
+    gcc_version = separate_gcc_version(sysroot)
+    separate = {origins["libstdc++.a"].name: ["libstdc++6", "gcc", gcc_version]} if gcc_version and "libstdc++.a" in origins else {}
+    packages = owners(sysroot, [origin for origin in origins.values() if origin.name not in separate]) | separate
     for name, origin in sorted(origins.items()):
         package, source, version = packages[origin.name]
         terms = sysroot / "usr/share/doc" / package / "copyright"
