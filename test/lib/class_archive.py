@@ -38,7 +38,8 @@ def use(new_broker, cluster_id):
     """
     libs = Path(new_broker.libs)
     archive, partial = libs.with_suffix(".jsa"), libs.with_suffix(".partial")
-    options = f"-XX:SharedArchiveFile={archive} -Xlog:cds+dynamic=off"
+    # The JVM reports on standard output when it cannot use all of the archive.
+    options = f"-XX:SharedArchiveFile={archive} -Xlog:cds*=off"
     if options in os.environ.get("JAVA_TOOL_OPTIONS", ""):
         return
     with build_lock(libs.name):
