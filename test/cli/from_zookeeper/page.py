@@ -7,7 +7,7 @@ from pathlib import Path
 
 import manual
 import sasl
-from dohle import DOHLE, check_dohle, free_port
+from dohle import DOHLE, Skip, check_dohle, free_port, need_toolchain
 from nodes import READY_SECONDS, Cluster, wait_for, write_properties
 from old_kafka import MECHANISM, OldKafka, secured_listener
 
@@ -18,6 +18,13 @@ PATIENT = ("--timeout", 100)
 
 def client_settings(user, password):
     return {"security.protocol": "SASL_SSL", "sasl.mechanism": MECHANISM, "sasl.jaas.config": sasl.jaas(MECHANISM, username=user, password=password)}
+
+
+def java_17():
+    """The SASL clients of Kafka before 3.9.1 call Subject.getSubject, which fails on Java 25."""
+    if reason := need_toolchain("java17"):
+        raise Skip(reason)
+    return next(Path("/usr/lib/jvm").glob("java-17-openjdk-*/bin/java"))
 
 
 class Applications:
@@ -36,8 +43,9 @@ class Applications:
     def start(self, address):
         config = self.output.with_suffix(".properties")
         write_properties(config, self.settings | {"bootstrap.servers": address})
+        java = [java_17(), *self.old.java[1:]]
         with self.output.open("a") as output, self.output.with_suffix(".log").open("a") as log:
-            self.process = subprocess.Popen([*self.old.java, Path(__file__).with_name("Applications.java"), config, ["0", *self.printed("next")][-1]],
+            self.process = subprocess.Popen([*java, Path(__file__).with_name("Applications.java"), config, ["0", *self.printed("next")][-1]],
                                             stdin=subprocess.PIPE, stdout=output, stderr=log, bufsize=0)
         self.old.callback(self.process.kill)
 
