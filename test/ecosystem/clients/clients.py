@@ -19,12 +19,6 @@ BUILD = ROOT / "build/clients"
 ALL = ("none", "gzip", "snappy", "lz4", "zstd")
 
 
-def node_has_zstd():
-    done = subprocess.run(["node", "--version"], stdout=subprocess.PIPE, text=True, check=False)
-    major, minor = (int(n) for n in done.stdout.strip().lstrip("v").split(".")[:2])
-    return (major, minor) >= (22, 15)
-
-
 class Client:
     """`writes` and `reads` are the codecs it writes and reads by assignment; the switches say what else it has."""
 
@@ -42,16 +36,15 @@ class Client:
 
 
 def clients():
-    zstd = ("zstd",) if shutil.which("node") and node_has_zstd() else ()
     node, python = BUILD / "node/agent.mjs", BUILD / "venv/bin/python"
     return [
         Client("java", "java", ["java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp",
                                 f"{kafka.LIBS}/*:{BUILD}/java", "Agent"]),
         Client("franz-go", "go", [BUILD / "go/agent"]),
         Client("kafka-go", "go", [BUILD / "go/agent", "kafka-go"], scenarios=("copies",)),
-        Client("kafka-ts", "node", ["node", node, "kafka-ts"], writes=("none",), reads=("none", "gzip", "snappy", "lz4") + zstd),
+        Client("kafka-ts", "node", ["node", node, "kafka-ts"], writes=("none",), reads=ALL),
         Client("kafkajs", "node", ["node", node, "kafkajs"], writes=("none", "gzip", "snappy"), reads=()),
-        Client("platformatic", "node", ["node", node, "platformatic"], writes=("none", "gzip", "snappy", "lz4") + zstd, reads=()),
+        Client("platformatic", "node", ["node", node, "platformatic"], writes=ALL, reads=()),
         Client("aiokafka", "python", [python, HERE / "python/agent.py", "aiokafka"]),
         Client("kafka-python", "python", [python, HERE / "python/agent.py", "kafka-python"]),
         Client("confluent-kafka", "python", [python, HERE / "python/agent.py", "confluent-kafka"]),
