@@ -9,7 +9,7 @@
     <kafka>4.4.0</kafka>
     <kafka.previous>4.3.1</kafka.previous>
     <apacheds>2.0.0-M24</apacheds>
-    <log4j>2.25.5</log4j>
+    <log4j>2.26.1</log4j>
   </properties>
   <dependencies>
     <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka_2.13</artifactId><version>${kafka}</version></dependency>
