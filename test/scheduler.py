@@ -149,7 +149,7 @@ class Process:
         return Result(self.job, self.child.returncode, wall, usage.ru_utime + usage.ru_stime, self.log, self.kept)
 
 
-def run(jobs: list[Job], cores: float, logs: Path, timeout_seconds: float) -> Generator[Result, None, None]:
+def run(jobs: list[Job], cores: float, logs: Path, timeout_seconds: float) -> Generator[Result]:
     """Yield each job's result as it finishes. Closing the generator stops the running jobs."""
     waiting = longest_first(jobs)
     running: list[Process] = []

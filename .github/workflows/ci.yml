@@ -33,14 +33,21 @@ jobs:
           persist-credentials: false
       - name: Trust the checkout, which belongs to the runner's user
         run: git config --system --add safe.directory '*'
-      # Debian's Go and Node.js are too old for some clients; see test/toolchains/README.md.
+      # Debian's toolchains are too old; see test/toolchains/README.md. Its gcc stays, because it builds the released packages.
+      - uses: actions/setup-python@v5
+        with:
+          python-version-file: .python-version
+      - uses: actions/setup-java@v4
+        with:
+          distribution: temurin
+          java-version: "25"
       - uses: actions/setup-go@v5
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - uses: actions/setup-node@v4
         with:
-          node-version: "22"
+          node-version: "26"
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
@@ -153,17 +160,17 @@ jobs:
           path: build/package/macos
       - uses: actions/setup-python@v5
         with:
-          python-version: "3.12"
+          python-version: "3.14"
       - uses: actions/setup-node@v4
         with:
-          node-version: "22"
+          node-version: "26"
       - uses: actions/setup-java@v4
         with:
           distribution: temurin
-          java-version: "17"
+          java-version: "25"
       - uses: actions/setup-go@v5
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - name: The program's features
         run: |
@@ -176,7 +183,7 @@ jobs:
         if: ${{ !cancelled() }}
         run: |
           brew install cmocka
-          cc -std=gnu17 -Isrc -I"$(brew --prefix)/include" src/sys/platform/{common*,posix_*,system_apple,platform_test}.c \
+          cc -std=gnu23 -Isrc -I"$(brew --prefix)/include" src/sys/platform/{common*,posix_*,system_apple,platform_test}.c \
             -L"$(brew --prefix)/lib" -lcmocka -o "$RUNNER_TEMP/platform_test"
           "$RUNNER_TEMP/platform_test"
       - name: The lifetime of test servers

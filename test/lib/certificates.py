@@ -5,6 +5,8 @@
     settings = {**server.keystore(), **ca.truststore()}     # for Dohle, Kafka and Java clients
     ca.wrap(connection, identity=alice)                     # a kmsg.Connection now uses TLS
 """
+from __future__ import annotations
+
 import ssl
 import subprocess
 import tempfile
@@ -39,7 +41,7 @@ class Identity:
         self.key, self.certificate = self.directory / "key.pem", self.directory / "certificate.pem"
         self.chain, self.pem = self.directory / "chain.pem", self.directory / "keystore.pem"
 
-    def create(self, subject: str, issuer: "Authority | None", extensions: list[str], days: int, rsa: bool) -> None:
+    def create(self, subject: str, issuer: Authority | None, extensions: list[str], days: int, rsa: bool) -> None:
         algorithm = ["rsa:2048"] if rsa else ["ec", "-pkeyopt", "ec_paramgen_curve:P-256"]
         request = openssl("req", "-new", "-newkey", *algorithm, "-nodes", "-keyout", self.key, "-utf8", "-subj", subject)
         (self.directory / "extensions").write_text("\n".join(extensions))
@@ -62,7 +64,7 @@ class Identity:
 
 
 class Authority(Identity):
-    def __init__(self, directory: Path | str, subject: str = "/CN=Test CA", parent: "Authority | None" = None) -> None:
+    def __init__(self, directory: Path | str, subject: str = "/CN=Test CA", parent: Authority | None = None) -> None:
         super().__init__(directory)
         self.parent = parent
         self.create(subject, parent, ["basicConstraints=critical,CA:TRUE", "keyUsage=keyCertSign,cRLSign"], 365, False)

@@ -7,6 +7,8 @@
 It checks what Amazon documents: the signature of every header that matters, the payload hash, Content-MD5, the clock and the
 size of parts. As Cloudflare R2 does, it also requires one size of all parts but the last.
 """
+from __future__ import annotations
+
 import base64
 import calendar
 import hashlib
@@ -49,7 +51,7 @@ def etag(data: bytes) -> str:
 class Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
-    server: "S3Mock"
+    server: S3Mock
 
     def log_message(self, *unused: Any) -> None:
         pass
@@ -284,7 +286,7 @@ class S3Mock(ThreadingHTTPServer):
     def environment(self) -> dict[str, str]:
         return {"AWS_ENDPOINT_URL": self.url, "AWS_ENDPOINT_URL_STS": f"{self.url}/-/sts", "AWS_EC2_METADATA_SERVICE_ENDPOINT": f"{self.url}/-"}
 
-    def __enter__(self) -> "S3Mock":
+    def __enter__(self) -> S3Mock:
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
         return self
 

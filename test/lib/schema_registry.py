@@ -4,6 +4,8 @@
         schema_id = registry.add("orders-value", text, "AVRO")     # clients use registry.url
         value = framed(schema_id, payload)
 """
+from __future__ import annotations
+
 import hashlib
 import json
 import ssl
@@ -23,7 +25,7 @@ def guid_of(schema: dict[str, Any]) -> str:
 
 
 class Handler(BaseHTTPRequestHandler):
-    server: "Registry"
+    server: Registry
 
     def respond(self) -> None:
         registry = self.server
@@ -104,7 +106,7 @@ class Registry(ThreadingHTTPServer):
     def handle_error(self, *_: object) -> None:
         """Tests make clients give up and refuse certificates."""
 
-    def __enter__(self) -> "Registry":
+    def __enter__(self) -> Registry:
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
         return self
 

@@ -1,4 +1,6 @@
 """A Kerberos KDC and an OAuth identity provider on loopback, and node settings that use them."""
+from __future__ import annotations
+
 import base64
 import contextlib
 import http.server
@@ -158,7 +160,7 @@ class Provider(http.server.ThreadingHTTPServer):
         self.granted.append(token)
         return token
 
-    def __enter__(self) -> "Provider":
+    def __enter__(self) -> Provider:
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
         return self
 

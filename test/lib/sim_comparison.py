@@ -2,6 +2,7 @@
 
 SIM_FIRST and SIM_COUNT choose the seeds.
 """
+from __future__ import annotations
 
 import os
 import re
@@ -19,7 +20,7 @@ class Outcome(NamedTuple):
     unavailable: int
     lost: int
 
-    def is_worse_than(self, other: "Outcome") -> bool:
+    def is_worse_than(self, other: Outcome) -> bool:
         """To refuse a record is better than to acknowledge and lose it."""
         return bool(self.lost & ~other.lost or self.unavailable & ~(other.unavailable | other.lost))
 

@@ -7,6 +7,8 @@
 
 new_store() gives a folder, except inside `with selected(...)`. So the same case runs against each store.
 """
+from __future__ import annotations
+
 import contextlib
 import hashlib
 import hmac
@@ -133,7 +135,7 @@ class Hold:
 class Relay(socketserver.BaseRequestHandler):
     """HTTP/1.1 without pipelining, so each request begins a read."""
 
-    server: "Proxy"
+    server: Proxy
 
     def handle(self) -> None:
         client, hold = self.request, None
@@ -196,7 +198,7 @@ class S3Store(Store):
             self.proxy.hold = None
             hold.released.set()
 
-    def __enter__(self) -> "S3Store":
+    def __enter__(self) -> S3Store:
         threading.Thread(target=self.proxy.serve_forever, args=(0.1,), daemon=True).start()
         return self
 

@@ -1,4 +1,6 @@
 """A secured cluster, a client of the console's API, and the browser's tools."""
+from __future__ import annotations
+
 import http.client
 import json
 import shutil
@@ -57,7 +59,7 @@ class Client:
     def kafka(self, api: str, version: int, request: object, **options: Any) -> Any:
         return self.call("kafka", api=api, version=version, request=json.dumps(request), **options)
 
-    def login(self, user: str, mechanism: str = "PLAIN") -> "Client":
+    def login(self, user: str, mechanism: str = "PLAIN") -> Client:
         self.headers["Authorization"] = self.call("login", user=user, password=PASSWORD, mechanism=mechanism)["authorization"]
         return self
 

@@ -1,4 +1,6 @@
 """The buggy client: a few players that share a group and a topic for one episode, and keep to one family of APIs."""
+from __future__ import annotations
+
 import collections
 import contextlib
 import dataclasses
@@ -55,7 +57,7 @@ class Call:
     version: int
     request: dict
     odd: bool
-    player: "Player"
+    player: Player
     may_be_throttled: bool
     sent: float = dataclasses.field(default_factory=time.monotonic)
     outcome: str = "no response"

@@ -1,4 +1,6 @@
 """A `dohle start --test` server and its control protocol."""
+from __future__ import annotations
+
 import json
 import subprocess
 import tempfile
@@ -53,7 +55,7 @@ class Server:
         self.log.seek(0)
         return self.log.read()
 
-    def __enter__(self) -> "Server":
+    def __enter__(self) -> Server:
         return self
 
     def __exit__(self, failure: object, *unused: object) -> None:

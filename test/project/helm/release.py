@@ -1,4 +1,6 @@
 """A Helm release named as in the manual, in a namespace of its own that enforces the restricted pod security level."""
+from __future__ import annotations
+
 import contextlib
 import json
 import os
@@ -21,7 +23,7 @@ done"""
 
 
 class Pod:
-    def __init__(self, release: "Release", name: str) -> None:
+    def __init__(self, release: Release, name: str) -> None:
         self.release, self.cluster, self.name, self.path = release, release.cluster, name, f"{release.path}/pods/{name}"
 
     def get(self) -> Any:
