@@ -95,8 +95,6 @@ public class Readers {
             ByteArrayOutputStream bytes = new ByteArrayOutputStream();
             BinaryEncoder encoder = EncoderFactory.get().directBinaryEncoder(bytes, null);
             new GenericDatumWriter<>(writer, PLAIN).write(written, encoder);
-            // Avro 1.12.2 estimates a collection's size from the reader's type, and refuses short input in which a long became a double.
-            bytes.write(new byte[8 * bytes.size()]);
             compare(writer, written, reader, datumReader.read(null, DecoderFactory.get().binaryDecoder(bytes.toByteArray(), null)));
         }
     }

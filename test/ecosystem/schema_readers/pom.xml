@@ -6,7 +6,8 @@
   <artifactId>schema-readers</artifactId>
   <version>1</version>
   <dependencies>
-    <dependency><groupId>org.apache.avro</groupId><artifactId>avro</artifactId><version>1.12.2</version></dependency>
+    <!-- 1.12.2 refuses valid short input in which a long is read as a double. -->
+    <dependency><groupId>org.apache.avro</groupId><artifactId>avro</artifactId><version>1.12.1</version></dependency>
     <dependency><groupId>com.google.protobuf</groupId><artifactId>protobuf-java</artifactId><version>4.37.1</version></dependency>
   </dependencies>
 </project>
