@@ -46,7 +46,8 @@ def libraries():
     for version in LIBRDKAFKA:
         python = BUILD / version / "bin/python"
         if not python.exists():
-            subprocess.run([sys.executable, "-m", "venv", BUILD / version], check=True)
+            # 2.0.2 has no wheel for a Python after Debian 12's.
+            subprocess.run(["/usr/bin/python3" if version == "2.0.2" else sys.executable, "-m", "venv", BUILD / version], check=True)
         subprocess.run([python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", f"confluent-kafka=={version}"], check=True)
         commands[f"librdkafka-{version}"] = [python, HERE / "producer.py"]
     return commands
