@@ -161,7 +161,7 @@ static enum step_result join_replace(const struct joining *j,
     spec.assignment = old->assignment;
     struct classic_member *fresh = classic_member_new(group, &spec);
     struct join_followup undo = {
-        {replace_applied, replace_failed, false},
+        {replace_applied, replace_failed, NULL},
         group, j->wait, old, fresh, group->leader == old
     };
     if (fresh == NULL) return STEP_E_MEMORY;

@@ -85,7 +85,7 @@ enum step_result classic_group_sync(struct classic_group *group,
         struct sync_followup *followup = step_get(step, sizeof(*followup));
         if (followup == NULL || !classic_record_put(group, step, in)) return STEP_E_MEMORY;
         *followup = (struct sync_followup){
-            {sync_applied, sync_failed, false},
+            {sync_applied, sync_failed, NULL},
             group
         };
         groups->followup = &followup->base;
