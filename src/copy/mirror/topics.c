@@ -212,15 +212,24 @@ static bool has_lost_partitions(const struct mirror_topic *topic)
     return false;
 }
 
+/* DescribeConfigs takes a name, so only a later Metadata response shows whose configs it gave. */
+static enum copy_result capture_source(struct mirror *mirror)
+{
+    enum copy_result result = capture_all_topics(&mirror->from, &mirror->arena, &mirror->source);
+    if (result != COPY_OK) return result;
+    if (!brokers_renew(&mirror->from)) return COPY_RETRY;
+    return capture_has_same_ids(&mirror->from, &mirror->source)
+               ? COPY_OK
+               : brokers_later(&mirror->from, "a topic was deleted while its configs were read");
+}
+
 enum copy_result mirror_survey(struct mirror *mirror)
 {
     forget_survey(mirror);
     enum copy_result result = capture_all_topics(&mirror->to, &mirror->arena, &mirror->local);
     if (result == COPY_OK && mirror->job->options.from != NULL) {
         result = mirror_renew_source(mirror);
-        if (result == COPY_OK)
-            result = mirror_of_source(
-                mirror, capture_all_topics(&mirror->from, &mirror->arena, &mirror->source));
+        if (result == COPY_OK) result = mirror_of_source(mirror, capture_source(mirror));
     }
     if (result != COPY_OK) return result;
     if (!has_same_source(mirror) ||

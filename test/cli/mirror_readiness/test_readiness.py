@@ -43,7 +43,7 @@ def standby():
 
 @pytest.fixture
 def faulty():
-    """A standby that takes fault rules."""
+    """A server that takes fault rules."""
     with subprocess.Popen([DOHLE, "start", "--test", "--log-level", "error"], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
         ready = json.loads(server.stdout.readline())
         yield SimpleNamespace(address=ready["bootstrap"], port=ready["port"], control=ready["control"])
@@ -172,6 +172,23 @@ def test_the_standby_knows_of_deleted_and_recreated_topics(prod, standby):
     mirror("run", prod, standby, "--once", status=1)
     assert "was recreated" in alone("status", standby, status=1)
     assert "ids of missing schemas" in force(standby)
+
+
+@pytest.mark.parametrize(("command", "earlier_reads"), [("run --once", 0), ("promote --yes", 1), ("promote --yes", 2)])
+def test_a_topic_that_is_recreated_during_a_survey_does_not_give_its_configs_to_the_old_copy(faulty, standby, command, earlier_reads):
+    create(faulty, "orders", 1, {"retention.ms": -1})
+    write(faulty, "orders", b"old")
+    mirror("run", faulty, standby, "--once")
+    old = contents(standby, "orders")
+    with (holds.requests(faulty.control, f"api=DescribeConfigs skip={earlier_reads} times=1") as hold,
+          running("mirror", *command.split(), "--from", faulty.address, "-b", standby.address) as process):
+        hold.wait()
+        delete(faulty, "orders")
+        create(faulty, "orders", 1, {"retention.ms": 60000})
+        hold.release()
+        output = process.communicate()[0]
+    assert config_client.describe(standby, config_client.TOPIC, "orders")["retention.ms"]["Value"] == "-1", output
+    assert (contents(standby, "orders"), process.returncode) == (old, 1) and "recreated" in output, output
 
 
 def test_a_promotion_needs_the_offsets_of_a_group_with_members(prod, standby):
