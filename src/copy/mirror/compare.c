@@ -10,7 +10,8 @@
  * earlier batches without a producer id. If any partition has diverged, it compares all of those.
  *
  * A topic without an id may have been recreated, which also repeats its epochs. A stream fetches it
- * by name, and can run on into the new topic. So each survey also compares the oldest batches.
+ * by name, and can run on into the new topic. So each survey also compares the oldest batches, and
+ * a partition whose offsets or batches it cannot read stays unchecked, even if its stream ran.
  */
 #include "copy/continuation.h"
 #include "copy/mirror/mirror.h"
@@ -349,9 +350,12 @@ static bool plan(struct comparison *comparison, struct mirror_topic *topic, int3
         .destination.producer_mask = mirror_producer_mask(topic->source->id, topic->local->id),
         .stop = stored->stop == BACKUP_BLOCKED ? BACKUP_RUNNING : stored->stop,
     };
+    bool has_offsets = is_listed(source) && is_listed(local);
+    if (!has_offsets && mirror_lacks_id(topic) && partition->stop == BACKUP_RUNNING)
+        partition->stop = BACKUP_UNCHECKED;
     topic->partitions[index].is_streaming = resume(comparison->mirror, topic, partition, local);
     if (topic->partitions[index].is_streaming) return true;
-    if (!is_listed(source) || !is_listed(local)) {
+    if (!has_offsets) {
         if (partition->stop == BACKUP_RUNNING) partition->stop = BACKUP_UNCHECKED;
         return false;
     }
@@ -459,8 +463,7 @@ static void add_oldest(struct comparison *comparison,
     int32_t index = backup_index(topic->source, partition);
     const struct stream_partition *stream = stream_of(comparison->mirror, topic, index);
     struct search search = search_below(topic, index, partition->destination.position);
-    if (partition->stop != BACKUP_RUNNING || partition->start < 0 ||
-        topic->local->partitions.items[index].start < 0 ||
+    if (partition->stop != BACKUP_RUNNING ||
         search.low >= MIN(search.high, partition->source.goal) ||
         (stream != NULL && stream->compared_end == search.high && !has_new_configs))
         return;
@@ -486,15 +489,13 @@ static enum copy_result compare_oldest(struct mirror *mirror)
     for (uint32_t i = 0; i < all.last.count; i++) {
         const struct search *search = &all.last.items[i];
         struct stream_partition *stream = stream_of(mirror, search->topic, search->index);
-        if (all.source.items[i].state != PROBE_FOUND || all.local.items[i].state != PROBE_FOUND) {
-            if (stream == NULL)
-                stop_partition(mirror, search->topic, search->index, BACKUP_UNCHECKED);
-        } else if (compare_overlap(search->topic, &all.source.items[i], &all.local.items[i]) ==
-                   VERDICT_DIFFERENT) {
+        if (all.source.items[i].state != PROBE_FOUND || all.local.items[i].state != PROBE_FOUND)
+            stop_partition(mirror, search->topic, search->index, BACKUP_UNCHECKED);
+        else if (compare_overlap(search->topic, &all.source.items[i], &all.local.items[i]) ==
+                 VERDICT_DIFFERENT)
             stop_partition(mirror, search->topic, search->index, BACKUP_REWRITTEN);
-        } else if (stream != NULL) {
+        else if (stream != NULL)
             stream->compared_end = search->high;
-        }
     }
     return result;
 }

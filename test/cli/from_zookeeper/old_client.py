@@ -14,7 +14,7 @@ from topic_calls import values_of
 from topic_client import ask
 
 TOPIC, BROKER, READ, ALLOW, LITERAL, PREFIXED = 2, 4, 3, 3, 3, 4
-TOPIC_EXISTS, GZIP = 36, 1
+TOPIC_EXISTS, GZIP, DESCRIBE, DESCRIBE_CONFIGS = 36, 1, 8, 10
 
 
 def topics(server):
@@ -106,7 +106,11 @@ def acls(server):
 
 
 def allow_reading(server, user, topic, pattern=LITERAL):
-    acl = {"ResourceType": TOPIC, "ResourceName": topic, "ResourcePatternType": pattern, "Principal": f"User:{user}", "Host": "*", "Operation": READ,
+    allow(server, user, READ, topic, pattern)
+
+
+def allow(server, user, operation, topic, pattern=LITERAL):
+    acl = {"ResourceType": TOPIC, "ResourceName": topic, "ResourcePatternType": pattern, "Principal": f"User:{user}", "Host": "*", "Operation": operation,
            "PermissionType": ALLOW}
     accepted(server, "CreateAcls", 1, {"Creations": [acl]})
     until(lambda: tuple(acl.values()) in acls(server), "the ACL")
