@@ -216,6 +216,7 @@ struct backup_state {
      */
     bool denies_by_default, allows_by_default;
     bool denies_groups;  /* `acls` has a DENY for a Group:NAME, and the cluster has enforced it. */
+    bool hides_quotas;   /* Its release cannot list them, so `quotas` is empty whatever it has. */
     bool has_authorizer; /* Not stored: the ACLs were read from one. */
 };
 

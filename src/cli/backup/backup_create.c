@@ -22,8 +22,7 @@ static void print_point(struct cli *cli, struct backup *backup)
     char records[CLIENT_NUMBER_BYTES];
     char bytes[CLIENT_NUMBER_BYTES];
     char quotas[CLIENT_NUMBER_BYTES] = "not visible";
-    bool lists_quotas = capabilities_lists_quotas(&backup->brokers);
-    if (lists_quotas) (void)snprintf(quotas, sizeof(quotas), "%u", state->quotas.count);
+    if (!state->hides_quotas) (void)snprintf(quotas, sizeof(quotas), "%u", state->quotas.count);
     struct readiness_comparison found = backup_compare(backup);
     if (topic != NULL) cli_warn(cli, "--topic %s matches no topic that can be copied", topic);
     if (group != NULL)
@@ -35,7 +34,8 @@ static void print_point(struct cli *cli, struct backup *backup)
             JSON_INT("timeMs", backup->to.point_ms), JSON_UINT("addedRecords", copied->records),
             JSON_UINT("addedBytes", copied->bytes), JSON_UINT("topics", state->topics.count),
             JSON_UINT("groups", state->groups.count), JSON_UINT("acls", state->acls.count),
-            JSON_UINT("quotas", state->quotas.count), JSON_BOOL("quotasVisible", lists_quotas),
+            JSON_UINT("quotas", state->quotas.count),
+            JSON_BOOL("quotasVisible", !state->hides_quotas),
             JSON_UINT("keptTopics", backup->coverage.kept.topics.count),
             JSON_UINT("renewedPartitions", backup->renewed_count),
             JSON_BOOL("newArchive", backup->coverage.sequence == 0), JSON_OBJECT("comparison"),

@@ -147,6 +147,7 @@ static const struct member state_members[] = {
     LIST("acls", state, acls, acl),
     OPTIONAL("deniesGroups", state, denies_groups, BOOLEAN),
     LIST("quotas", state, quotas, quota),
+    OPTIONAL("hidesQuotas", state, hides_quotas, BOOLEAN),
     LIST("selection", state, selection, pair),
     LIST("departed", state, departed, departed),
     OPTIONAL("deniesByDefault", state, denies_by_default, BOOLEAN),

@@ -2,6 +2,7 @@
 #include "copy/cluster/capture.h"
 
 #include "base/map.h"
+#include "copy/cluster/capabilities.h"
 #include "copy/cluster/cluster_source.h"
 #include "copy/cluster/default_access.h"
 #include "copy/cluster/freshness.h"
@@ -273,9 +274,8 @@ enum copy_result capture_quotas(struct brokers *brokers,
 {
     struct describe_client_quotas_request request = {0};
     state->quotas.count = 0;
-    if (selection_skips(brokers->job, "quotas") ||
-        !talk_offers(&brokers->talk, &wire_describe_client_quotas_request))
-        return COPY_OK;
+    state->hides_quotas = !capabilities_lists_quotas(brokers);
+    if (state->hides_quotas || selection_skips(brokers->job, "quotas")) return COPY_OK;
     const struct describe_client_quotas_response *response =
         brokers_ask(brokers, -1, &wire_describe_client_quotas_request, &request, 1);
     if (response == NULL) return COPY_RETRY;

@@ -53,7 +53,7 @@ const struct backup_offset *capture_find_offset(const struct backup_group *group
                                                 const struct backup_offset *same);
 
 /* Each replaces its list, which is empty if the cluster does not have the feature. Before Kafka
- * 2.6, it may still have quotas; see capabilities.h. */
+ * 2.6, it may still have quotas, so the second one sets `hides_quotas`. */
 MUST_USE enum copy_result capture_acls(struct brokers *brokers,
                                        struct arena *arena,
                                        struct backup_state *state);

@@ -116,7 +116,12 @@ static int select_topics(struct restore *restore)
     warn_about_kept(restore);
     restore->access.acls = state->acls;
     if (job->options.topic.count > 0 || selection_skips(job, "acls")) state->acls.count = 0;
-    if (job->options.topic.count > 0 || selection_skips(job, "quotas")) state->quotas.count = 0;
+    if (job->options.topic.count > 0 || selection_skips(job, "quotas"))
+        state->quotas.count = 0;
+    else if (state->hides_quotas)
+        copy_warn(
+            job,
+            "the restore point has no quotas, because they were not visible in the source's release of Kafka; if it had any, set them with `dohle quota set`");
     return JOB_OK;
 }
 

@@ -132,7 +132,7 @@ def test_a_backup_has_all_that_the_source_shows(kafka, node):
     assert named_as_not_visible(point["warnings"]) == not_visible(kafka) and point["quotasVisible"] != is_before(kafka, 2, 6)
     output = dohle("backup", "create", archive, "-b", kafka.address)
     assert "new records 0 " in output and "again" not in output and ("quotas not visible" in output) == is_before(kafka, 2, 6)
-    restore(archive, node)
+    assert ("not visible" in restore(archive, node)) == is_before(kafka, 2, 6)
     check_copy(kafka, node)
 
 
