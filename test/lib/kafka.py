@@ -36,7 +36,10 @@ def jars(pom, libs, *options, mark="complete"):
 
 
 def fetch_jars(pom, libs, options, mark):
-    if all((libs / name).exists() for name in (mark, "pom.xml")) and (libs / "pom.xml").read_bytes() == Path(pom).read_bytes():
+    if not (libs / "pom.xml").exists() or (libs / "pom.xml").read_bytes() != Path(pom).read_bytes():
+        for outdated in [*libs.glob("*.jar"), *libs.glob("complete*")]:
+            outdated.unlink()
+    if (libs / mark).exists():
         return None
     libs.mkdir(parents=True, exist_ok=True)
     shutil.copy(pom, libs / "pom.xml")
