@@ -48,6 +48,9 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: "26"
+      - uses: dtolnay/rust-toolchain@v1
+        with:
+          toolchain: "1.100"
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
