@@ -10,6 +10,7 @@ from support import SMALL, contents, new_archive, restore, write
 # isort: split
 import manual
 from dohle import ROOT, Node, Skip, build_lock, until
+from pinned import yaml
 from s3_mock import KEY_ID, SECRET, S3Mock
 from topic_client import create
 
@@ -57,11 +58,6 @@ def run_pod(manifests, node, secrets):
 
 
 def the_chart_runs_a_backup_and_a_mirror():
-    try:
-        import yaml
-    except ImportError:
-        raise Skip("needs PyYAML") from None
-
     def render(**values):
         done = helm(values)
         assert done.returncode == 0, done.stderr

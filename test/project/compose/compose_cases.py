@@ -8,7 +8,7 @@ from pathlib import Path
 
 import engine
 import predecessor
-import yaml
+from pinned import yaml
 from dohle import ROOT
 from project import Project
 

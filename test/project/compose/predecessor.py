@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import kafka
-import yaml
+from pinned import yaml
 from dohle import DOHLE, check_dohle, free_port, run_dohle
 from kmsg import Connection
 from nodes import JVM, READY_SECONDS, wait_for, write_properties, zookeeper

@@ -10,7 +10,7 @@ import time
 from pathlib import Path
 
 import predecessor
-import yaml
+from pinned import yaml
 from certificates import PASSWORD, Authority, as_options
 from debian_root import run
 from nodes import wait_for

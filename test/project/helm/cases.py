@@ -9,7 +9,7 @@ import shlex
 import tempfile
 from pathlib import Path
 
-import yaml
+from pinned import yaml
 from certificates import Authority
 from control_plane import HOST, ZONE, eventually
 from dohle import ROOT

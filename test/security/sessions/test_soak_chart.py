@@ -1,9 +1,9 @@
 """Renders the manual's values for the console, and logs in to a node with the resulting settings."""
-import json
 import os
 import subprocess
 
 import manual
+import yaml
 from certificates import Authority
 from chart import helm
 from dohle import DOHLE, ROOT, free_port
@@ -16,9 +16,7 @@ SECURE = {"tls": {"secretName": "tls"}, "scram": {"secretName": "users"}, "broke
 
 
 def documents(text):
-    """PyYAML is installed only for the system's Python."""
-    script = "import json, sys, yaml; print(json.dumps([each for each in yaml.safe_load_all(sys.stdin) if each]))"
-    return json.loads(subprocess.check_output(["python3", "-c", script], input=text, text=True))
+    return [each for each in yaml.safe_load_all(text) if each]
 
 
 def test_unsafe_values_are_refused():
