@@ -6,7 +6,8 @@
 #include "security/sasl/text.h"
 #include "text/json_writer.h"
 
-#define FILE_MAX_BYTES (64U << 20U)
+#define FILE_MAX_BYTES  (64U << 20U)
+#define NAMED_USERS_MAX 20U
 
 static bool is_replaced(const struct cli *cli, struct view user)
 {
@@ -16,12 +17,22 @@ static bool is_replaced(const struct cli *cli, struct view user)
     return false;
 }
 
-static bool has_user(const struct describe_user_scram_credentials_response *existing,
-                     struct view user)
+static const users_entry *find_user(const struct describe_user_scram_credentials_response *existing,
+                                    struct view user)
 {
     for (int32_t i = 0; i < existing->results.count; i++)
-        if (view_equal(existing->results.items[i].user, user)) return true;
-    return false;
+        if (view_equal(existing->results.items[i].user, user)) return &existing->results.items[i];
+    return NULL;
+}
+
+/* A bit for each mechanism that the file has for the user. */
+static uint32_t mechanisms_of(const struct users_export *export, struct view user)
+{
+    uint32_t bits = 0;
+    for (uint32_t i = 0; i < export->count; i++)
+        if (view_equal(export->credentials[i].name, user))
+            bits |= 1U << (uint32_t) export->credentials[i].mechanism;
+    return bits;
 }
 
 static void print_result(struct cli *cli,
@@ -54,22 +65,70 @@ static bool is_acceptable(struct cli *cli, const struct user_scram_credential_re
     return problem == NULL;
 }
 
+static void report_failure(struct talk *talk, struct view user, int16_t error)
+{
+    char name[256];
+    (void)talk_fail(
+        talk,
+        sasl_string(sasl_format(&talk->arena, "user \"%s\"", say_bytes(user, name, sizeof(name)))),
+        error);
+}
+
 static bool import_credential(struct talk *talk,
                               const struct user_scram_credential_record *credential)
 {
-    char name[256];
     int16_t error;
     if (!users_import(talk, credential, &error)) return false;
     if (error == KAFKA_NONE) return true;
-    (void)talk_fail(talk,
-                    sasl_string(sasl_format(&talk->arena, "user \"%s\"",
-                                            say_bytes(credential->name, name, sizeof(name)))),
-                    error);
+    report_failure(talk, credential->name, error);
     if (error == KAFKA_UNACCEPTABLE_CREDENTIAL)
         cli_hint(
             talk->cli,
             "importing needs a controller of Dohle 0.7 or later; otherwise set each password with `dohle user set`");
     return false;
+}
+
+/* A replaced user's old password must not stay valid with a mechanism that the file lacks. */
+static bool delete_other_credentials(struct talk *talk,
+                                     const struct users_export *export,
+                                     const users_entry *user)
+{
+    uint32_t imported = mechanisms_of(export, user->user);
+    for (int32_t i = 0; i < user->credential_infos.count; i++) {
+        struct user_scram_credential_record old = {
+            .name = user->user, .mechanism = user->credential_infos.items[i].mechanism};
+        int16_t error;
+        if ((old.mechanism != SASL_SCRAM_SHA_256 && old.mechanism != SASL_SCRAM_SHA_512) ||
+            (imported & 1U << (uint32_t)old.mechanism) != 0)
+            continue;
+        if (!users_delete(talk, old.name, (enum sasl_mechanism)old.mechanism, &error)) return false;
+        if (error != KAFKA_NONE && error != KAFKA_RESOURCE_NOT_FOUND) {
+            report_failure(talk, old.name, error);
+            return false;
+        }
+        print_result(talk->cli, &old, "deleted");
+    }
+    return true;
+}
+
+/* Before Kafka 2.7, nothing else can show that the source has deleted an imported user. */
+static void warn_about_others(struct cli *cli,
+                              const struct describe_user_scram_credentials_response *existing,
+                              const struct users_export *export)
+{
+    char name[256];
+    uint32_t count = 0;
+    for (int32_t i = 0; i < existing->results.count; i++) {
+        struct view user = existing->results.items[i].user;
+        if (mechanisms_of(export, user) == 0 && ++count <= NAMED_USERS_MAX)
+            cli_warn(
+                cli,
+                "user \"%s\" is not in the file, and can still log in; if Kafka has deleted it, run `dohle user delete NAME`",
+                say_bytes(user, name, sizeof(name)));
+    }
+    if (count > NAMED_USERS_MAX)
+        cli_warn(cli, "%u more users are not in the file; see `dohle user list`",
+                 count - NAMED_USERS_MAX);
 }
 
 static int import_users(struct talk *talk, const struct users_export *export)
@@ -83,13 +142,15 @@ static int import_users(struct talk *talk, const struct users_export *export)
     bool skipped = false;
     for (uint32_t i = 0; i < export->count; i++) {
         const struct user_scram_credential_record *credential = &export->credentials[i];
-        if (has_user(existing, credential->name) && !is_replaced(cli, credential->name)) {
+        const users_entry *user = find_user(existing, credential->name);
+        if (user != NULL && !is_replaced(cli, credential->name)) {
             print_result(cli, credential, "skipped");
             skipped = true;
         } else if (!is_acceptable(cli, credential)) {
             code = CLI_FAILED;
         } else if (import_credential(talk, credential)) {
             print_result(cli, credential, "imported");
+            if (user != NULL && !delete_other_credentials(talk, export, user)) return CLI_FAILED;
         } else {
             return CLI_FAILED;
         }
@@ -98,6 +159,7 @@ static int import_users(struct talk *talk, const struct users_export *export)
         cli_warn(
             cli,
             "the skipped users already exist, and keep their passwords; to use the file's password for one, add --replace NAME");
+    warn_about_others(cli, existing, export);
     if (export->quota_count > 0)
         cli_warn(
             cli,
@@ -148,7 +210,7 @@ static int run_import(struct cli *cli)
 }
 
 static const struct cli_option options[] = {
-    CLI_OPTION("replace", 0, "NAME", "Import this user even if it exists; may be repeated."),
+    CLI_OPTION("replace", 0, "NAME", "Replace all credentials of this user; may be repeated."),
     TALK_OPTIONS,
     CLI_OPTIONS_END,
 };

@@ -78,6 +78,24 @@ def test_an_existing_user_changes_only_by_name(node):
     assert logs_in(node, "node", "theirs", 512)
 
 
+def test_a_replaced_user_loses_the_password_of_another_mechanism(node):
+    check_dohle("user", "set", "app", "-b", node.address, input="temporary")
+    node.cluster.settle()
+    assert logs_in(node, "app", "temporary")
+    assert 'deleted the SCRAM-SHA-256 credential of "app"' in run(node, line("app", credential("real", 512)), "--replace", "app").stdout
+    assert logs_in(node, "app", "real", 512)
+    assert not logs_in(node, "app", "temporary")
+
+
+def test_a_second_import_names_a_user_that_the_file_has_lost(node):
+    assert '"leaver"' not in run(node, line("leaver", credential("p")) + line("stayer", credential("p"))).stderr
+    warnings = run(node, line("stayer", credential("p"))).stderr
+    assert 'user "leaver" is not in the file' in warnings and "`dohle user delete NAME`" in warnings and '"stayer"' not in warnings
+    check_dohle("user", "delete", "leaver", "-b", node.address)
+    node.cluster.settle()
+    assert not logs_in(node, "leaver", "p")
+
+
 @pytest.mark.parametrize(("text", "message"), [
     (REAL[:100] + "\n" + REAL[100:], ":2: the credential is incomplete"),
     (REAL.partition(" are ")[2], ":2: the credential is incomplete"),
