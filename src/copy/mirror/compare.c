@@ -10,8 +10,8 @@
  * earlier batches without a producer id. If any partition has diverged, it compares all of those.
  *
  * A topic without an id may have been recreated, which also repeats its epochs. A stream fetches it
- * by name, and can run on into the new topic. So each survey also compares the oldest batches, and
- * a partition whose offsets or batches it cannot read stays unchecked, even if its stream ran.
+ * by name, and can run on into the new topic. So each survey also compares a batch from before that
+ * could have happened. A partition stays unchecked if that fails, even if its stream ran.
  */
 #include "copy/continuation.h"
 #include "copy/mirror/mirror.h"
@@ -453,46 +453,54 @@ static void stop_partition(struct mirror *mirror,
     topic->partitions[index].equal_ms = -1;
 }
 
-/* A running stream is compared only if its copy has grown, or is about to get other configs. */
-static void add_oldest(struct comparison *comparison,
-                       const struct mirror_topic *topic,
-                       const struct backup_partition *partition,
-                       bool has_new_configs)
+/* A stream starts after a comparison of the oldest batch, because an earlier process may have run
+ * on. While it runs, the last batch of the previous comparison serves, which retention and
+ * compaction rarely reach. That is needed only if the copy has grown, or is about to change. */
+static void add_earlier_batch(struct comparison *comparison,
+                              const struct mirror_topic *topic,
+                              const struct backup_partition *partition,
+                              bool has_changes)
 {
     struct arena *step = &comparison->mirror->to.talk.arena;
     int32_t index = backup_index(topic->source, partition);
     const struct stream_partition *stream = stream_of(comparison->mirror, topic, index);
     struct search search = search_below(topic, index, partition->destination.position);
-    if (partition->stop != BACKUP_RUNNING ||
-        search.low >= MIN(search.high, partition->source.goal) ||
-        (stream != NULL && stream->compared_end == search.high && !has_new_configs))
-        return;
+    int64_t end = MIN(search.high, partition->source.goal);
+    struct probe probe = {PROBE_WANTED, topic->name, index, search.low, .may_be_deleted = true};
+    if (partition->stop != BACKUP_RUNNING || search.low >= end) return;
+    if (stream != NULL) {
+        if (stream->compared_end == search.high && !has_changes &&
+            partition->start <= topic->local->partitions.items[index].start)
+            return;
+        probe.offset = MAX(search.low, MIN(stream->compared_end, end) - 1);
+    }
     *BACKUP_ADD(step, comparison->last) = search;
-    *BACKUP_ADD(step, comparison->source) =
-        (struct probe){PROBE_WANTED, topic->source->name, index, .offset = search.low};
-    *BACKUP_ADD(step, comparison->local) =
-        (struct probe){PROBE_WANTED, topic->name, index, .offset = search.low};
+    *BACKUP_ADD(step, comparison->local) = probe;
+    probe.topic = topic->source->name;
+    *BACKUP_ADD(step, comparison->source) = probe;
 }
 
-static enum copy_result compare_oldest(struct mirror *mirror)
+static enum copy_result compare_earlier_batches(struct mirror *mirror)
 {
     struct comparison all = {.mirror = mirror};
     backup_foreach (topic, mirror->topics) {
         if (!mirror_lacks_id(topic)) continue;
-        bool has_new_configs =
-            mirror->sets_configs && mirror_config_changes(mirror, topic).count > 0;
+        bool has_changes = mirror->sets_configs && (topic->missing_partitions > 0 ||
+                                                    mirror_config_changes(mirror, topic).count > 0);
         backup_foreach (partition, topic->source->partitions)
-            add_oldest(&all, topic, partition, has_new_configs);
+            add_earlier_batch(&all, topic, partition, has_changes);
     }
     if (all.last.count == 0) return COPY_OK;
     enum copy_result result = probe_both(&all, &all.last, &all.source, &all.local);
     for (uint32_t i = 0; i < all.last.count; i++) {
         const struct search *search = &all.last.items[i];
+        const struct probe *source = &all.source.items[i];
+        const struct probe *local = &all.local.items[i];
         struct stream_partition *stream = stream_of(mirror, search->topic, search->index);
-        if (all.source.items[i].state != PROBE_FOUND || all.local.items[i].state != PROBE_FOUND)
+        if (source->state == PROBE_FAILED || local->state == PROBE_FAILED)
             stop_partition(mirror, search->topic, search->index, BACKUP_UNCHECKED);
-        else if (compare_overlap(search->topic, &all.source.items[i], &all.local.items[i]) ==
-                 VERDICT_DIFFERENT)
+        else if (source->state == PROBE_FOUND && local->state == PROBE_FOUND &&
+                 compare_overlap(search->topic, source, local) == VERDICT_DIFFERENT)
             stop_partition(mirror, search->topic, search->index, BACKUP_REWRITTEN);
         else if (stream != NULL)
             stream->compared_end = search->high;
@@ -531,7 +539,7 @@ enum copy_result mirror_compare(struct mirror *mirror)
     if (has_diverged)
         result = compare_all(
             (struct comparison){mirror, .sample_count = UINT32_MAX, .sample_bytes = INT64_MAX});
-    result = copier_worse(result, compare_oldest(mirror));
+    result = copier_worse(result, compare_earlier_batches(mirror));
     backup_foreach (topic, mirror->topics)
         if (mirror_lacks_id(topic)) stop_doubtful(mirror, topic);
     return result;

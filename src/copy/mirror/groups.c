@@ -284,7 +284,7 @@ static enum copy_result read_for_round(struct mirror *mirror)
         return read;
     }
     backup_foreach (topic, mirror->topics) {
-        if (!topic->lacks_partitions) continue;
+        if (topic->missing_partitions == 0) continue;
         mirror->groups_read_ms = 0;
         return read;
     }

@@ -58,7 +58,7 @@ struct mirror_topic {
     enum mirror_choice choice;      /* Of this command, or else of the mirror that has copied it. */
     enum mirror_removal removal;    /* Of a demotion, with MIRROR_DEMOTING. */
     enum mirror_condition obstacle; /* Why it is not created, if above CONDITION_PENDING. */
-    bool lacks_partitions;          /* If it is followed, `source` is cut to match. */
+    uint32_t missing_partitions;    /* Of a copy. If it is followed, `source` is cut to match. */
     bool is_complete;               /* See mirror_find_complete(). */
     bool has_own_groups;            /* Of a demotion; see leftovers_mark_groups(). */
     int64_t configs_hash;           /* The next one of `stored`. */
@@ -164,7 +164,7 @@ MUST_USE enum copy_result mirror_survey(struct mirror *mirror);
 /* Whether the local topic mirrors any topic of the source's cluster. */
 bool mirror_is_of_source(const struct mirror *mirror, const struct mirror_topic *topic);
 
-/* Both continue after a topic that fails. What is created gives COPY_RETRY, for a new survey. */
+/* Continues after a topic that fails. What is created gives COPY_RETRY, for a new survey. */
 MUST_USE enum copy_result mirror_create_topics(struct mirror *mirror);
 
 /* Whether this cluster would create the copy of a topic. It changes nothing. */
@@ -173,21 +173,18 @@ MUST_USE enum copy_result mirror_validate_topic(struct mirror *mirror,
 
 /* Makes a new topic MIRROR_HIDDEN if the destination's ACLs hide it from this user. */
 MUST_USE enum copy_result mirror_find_denied(struct mirror *mirror);
-MUST_USE enum copy_result mirror_update_configs(struct mirror *mirror);
 
-/* mirror_update_configs() for a promotion, and only where the source's configs have changed since
- * the mirror has copied them. So a config that was changed in the standby stays. */
-MUST_USE enum copy_result mirror_update_changed_configs(struct mirror *mirror);
-
-/* Those two leave out the topics without ids, because the retention of a recreated topic must not
- * delete the old one's copy. This updates them after mirror_compare(). */
-MUST_USE enum copy_result mirror_update_compared_configs(struct mirror *mirror);
-
-/* After mirror_create_topics(): copies that still lack partitions become MIRROR_FOLLOWING with
- * those that they have. */
+/* Before mirror_create_topics(): copies that lack partitions become MIRROR_FOLLOWING with those
+ * that they have. */
 void mirror_follow_existing(struct mirror *mirror);
 
-/* What mirror_update_configs() would change, until the next survey. A null value deletes. */
+/* After mirror_compare(), so that a recreated topic cannot change the old one's copy: gives the
+ * copies the source's configs and partitions. COPY_RETRY after it has added partitions. A promotion
+ * updates only topics whose configs the source has changed, so a change in the standby stays. */
+MUST_USE enum copy_result mirror_update_topics(struct mirror *mirror);
+
+/* The configs that mirror_update_topics() would change, until the next survey. A null value
+ * deletes. */
 backup_pairs mirror_config_changes(struct mirror *mirror, const struct mirror_topic *topic);
 
 /* Names the configs that differ, and says which of them a promotion changes. */

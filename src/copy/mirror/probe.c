@@ -92,6 +92,10 @@ static enum copy_result take_response(struct brokers *brokers,
         }
     if (error == KAFKA_NONE && (probe->state == PROBE_FOUND || response->throttle_time_ms > 0))
         return COPY_OK;
+    if (error == KAFKA_OFFSET_OUT_OF_RANGE && probe->may_be_deleted) {
+        probe->state = PROBE_SKIPPED;
+        return COPY_OK;
+    }
     probe->state = PROBE_FAILED;
     if (error == KAFKA_NONE)
         return brokers_later(brokers, "the broker sends no valid batch at offset %lld of %.*s-%d",

@@ -10,7 +10,8 @@ struct probe {
     enum probe_state state;
     struct view topic;
     int32_t partition;
-    int64_t offset; /* Inside the log. */
+    int64_t offset;      /* Inside the log. */
+    bool may_be_deleted; /* If the log no longer has the offset, it is skipped and does not fail. */
     /* With PROBE_FOUND: the first batch that ends at or after the offset. A source's message of
      * magic 0 or 1 is given as the batch that a copy has for it. */
     struct batch_header header;
@@ -20,7 +21,7 @@ struct probe {
 };
 typedef BACKUP_LIST(struct probe) probe_list;
 
-/* Each wanted probe is found or fails. None has a `rest`. */
+/* Each wanted probe is found, is skipped or fails. None has a `rest`. */
 MUST_USE enum copy_result probe_all(struct brokers *brokers, const probe_list *probes);
 
 /* Finds the batch at `offset`, which must be above the last one found. If the cluster has had

@@ -124,7 +124,6 @@ static enum copy_result catch_up(void *context)
     if (result == COPY_OK && postpone_offline(mirror)) result = mirror_survey(mirror);
     if (result == COPY_OK)
         result = mirror_of_source(mirror, freshness_confirm(&mirror->from, ACCEPT_LOSS));
-    if (result == COPY_OK) result = mirror_update_changed_configs(mirror);
     if (result == COPY_OK) result = mirror_sync(mirror);
     if (result == COPY_OK) result = mirror_follow_log_starts(mirror);
     return result == COPY_OK ? mirror_find_complete(mirror) : result;

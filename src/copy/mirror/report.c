@@ -15,7 +15,7 @@ bool mirror_has_copy(const struct mirror_topic *topic)
 enum mirror_condition mirror_condition_of(const struct mirror *mirror,
                                           const struct mirror_topic *topic)
 {
-    switch (topic->lacks_partitions ? MIRROR_NEW : topic->state) {
+    switch (topic->missing_partitions > 0 ? MIRROR_NEW : topic->state) {
     case MIRROR_FOLLOWING:
         if (topic->differences != 0) return CONDITION_DIFFERS;
         return topic->local->partitions.count > topic->source->partitions.count

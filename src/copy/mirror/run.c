@@ -44,16 +44,15 @@ static enum copy_result survey(struct run *run, enum copy_result (*copy)(struct 
     if (result != COPY_OK) return result;
     run->has_survey = true;
     mirror->synced_ms = run->surveyed.wall_ms;
-    enum copy_result configs = mirror_update_configs(mirror);
     result = copy(mirror);
-    configs = copier_worse(configs, mirror_follow_log_starts(mirror));
+    enum copy_result starts = mirror_follow_log_starts(mirror);
     uint32_t problem_count = mirror_count_problems(mirror);
     if (problem_count != run->problem_count) mirror_print_problems(mirror);
     run->problem_count = problem_count;
     uint64_t hash = leftovers_hash(mirror);
-    if (hash != run->leftovers_hash && result == COPY_OK) remedies_print_leftovers(mirror);
-    if (result == COPY_OK) run->leftovers_hash = hash;
-    return result == COPY_OK ? configs : result;
+    if (hash != run->leftovers_hash && result != COPY_RETRY) remedies_print_leftovers(mirror);
+    if (result != COPY_RETRY) run->leftovers_hash = hash;
+    return result == COPY_OK ? starts : result;
 }
 
 static bool notify(struct run *run, struct stream_round round)

@@ -79,6 +79,7 @@ void streams_start(struct streams *streams,
     }
     partition->copy = *compared;
     partition->acknowledged = partition->acknowledged_at_round = compared->destination.position;
+    partition->compared_end = partition->acknowledged;
     partition->copy.source.fresh = partition->acknowledged == 0;
     if (streams->mode == STREAMS_FOLLOW) partition->copy.source.goal = INT64_MAX;
     partition->goal = partition->latest =

@@ -207,8 +207,8 @@ static enum copy_result create_protected_topics(struct mirror *mirror, bool *has
     backup_foreach (topic, mirror->topics)
         if (result == COPY_FAILED && !mirror_has_copy(topic)) topic->obstacle = CONDITION_NO_ACLS;
     if (result == COPY_OK) result = mirror_find_denied(mirror);
-    if (result != COPY_RETRY) result = combine(result, mirror_create_topics(mirror));
     mirror_follow_existing(mirror);
+    if (result != COPY_RETRY) result = combine(result, mirror_create_topics(mirror));
     return combine(listed, result);
 }
 
@@ -227,7 +227,7 @@ enum copy_result mirror_start_streams(struct mirror *mirror)
     result = combine(result, mirror_read_groups(mirror));
     streams_begin_round(&mirror->streams);
     result = combine(result, mirror_compare(mirror));
-    result = combine(result, mirror_update_compared_configs(mirror));
+    result = combine(result, mirror_update_topics(mirror));
     result = combine(result, differences_inspect(mirror));
     if (has_access) result = combine(result, leftovers_find(mirror));
     warn_about_new_partitions(mirror);

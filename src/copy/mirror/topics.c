@@ -1,4 +1,5 @@
 /* topics.c - pairs the topics of both clusters, and follows the source's partitions and configs. */
+#include "admin/zookeeper_mode.h"
 #include "base/uuid.h"
 #include "copy/cluster/capture.h"
 #include "copy/mirror/differences.h"
@@ -69,7 +70,8 @@ static void add_topic(struct mirror *mirror, struct view name, struct backup_top
     if (source != NULL && source->problem != NULL &&
         (topic.state == MIRROR_NEW || topic.state == MIRROR_FOLLOWING))
         topic.state = MIRROR_HIDDEN;
-    topic.lacks_partitions = topic.state == MIRROR_NEW && topic.local != NULL;
+    if (topic.state == MIRROR_NEW && topic.local != NULL)
+        topic.missing_partitions = topic.source->partitions.count - topic.local->partitions.count;
     mirror->promoted_count +=
         source != NULL && (topic.state == MIRROR_CONFLICT || topic.state == MIRROR_PROMOTING);
     if (topic.state == MIRROR_CONFLICT && topic.source == NULL) return;
@@ -268,10 +270,11 @@ static struct backup_topic wanted_topic(struct mirror *mirror, const struct mirr
     return wanted;
 }
 
-static enum copy_result add_partitions(struct brokers *to, const struct backup_topic *topic)
+static enum copy_result add_partitions(struct brokers *to, const struct mirror_topic *topic)
 {
     struct create_partitions_request_create_partitions_topic wanted = {
-        topic->target, (int32_t)topic->partitions.count, .assignments.count = -1};
+        topic->name, (int32_t)(topic->local->partitions.count + topic->missing_partitions),
+        .assignments.count = -1};
     struct create_partitions_request request = {
         .topics.items = &wanted, .topics.count = 1, .timeout_ms = to->talk.timeout_ms / 10 * 9};
     const struct create_partitions_response *response =
@@ -281,7 +284,13 @@ static enum copy_result add_partitions(struct brokers *to, const struct backup_t
     if (response->results.items->error_code == KAFKA_INVALID_PARTITIONS) return COPY_OK;
     return brokers_check(to, response->results.items->error_code,
                          response->results.items->error_message, "add partitions to topic \"%.*s\"",
-                         BACKUP_TEXT(topic->target));
+                         BACKUP_TEXT(topic->name));
+}
+
+static enum copy_result await_partitions(struct mirror *mirror, const struct mirror_topic *topic)
+{
+    return brokers_later(&mirror->to, "topic \"%.*s\" does not have all its partitions yet",
+                         BACKUP_TEXT(topic->name));
 }
 
 static enum copy_result update_configs(struct mirror *mirror, struct mirror_topic *topic);
@@ -320,9 +329,9 @@ static enum copy_result adopt(struct mirror *mirror, struct mirror_topic *topic)
 
 static enum copy_result create_topic(struct mirror *mirror, struct mirror_topic *topic)
 {
+    if (topic->local != NULL) return adopt(mirror, topic);
     struct backup_topic wanted = wanted_topic(mirror, topic);
-    if (topic->local == NULL) return restore_create_topic(&mirror->to, &mirror->arena, &wanted);
-    return topic->lacks_partitions ? add_partitions(&mirror->to, &wanted) : adopt(mirror, topic);
+    return restore_create_topic(&mirror->to, &mirror->arena, &wanted);
 }
 
 enum copy_result mirror_validate_topic(struct mirror *mirror, const struct mirror_topic *topic)
@@ -347,15 +356,13 @@ enum copy_result mirror_create_topics(struct mirror *mirror)
         enum copy_result result = create_topic(mirror, topic);
         if (result == COPY_FAILED) {
             topic->obstacle = CONDITION_REFUSED;
-            if (topic->lacks_partitions) continue;
             topic->state = MIRROR_HIDDEN;
             topic->source->problem =
                 "this cluster has refused to create it; see the error above, or use --exclude-topic";
             continue;
         }
         if (result == COPY_RETRY) return result; /* Each would wait as long. */
-        worst = brokers_later(&mirror->to, "topic \"%.*s\" does not have all its partitions yet",
-                              BACKUP_TEXT(topic->name));
+        worst = await_partitions(mirror, topic);
     }
     return worst;
 }
@@ -363,7 +370,7 @@ enum copy_result mirror_create_topics(struct mirror *mirror)
 void mirror_follow_existing(struct mirror *mirror)
 {
     backup_foreach (topic, mirror->topics) {
-        if (!topic->lacks_partitions) continue;
+        if (topic->missing_partitions == 0) continue;
         topic->state = MIRROR_FOLLOWING;
         topic->source->partitions.count = topic->local->partitions.count;
     }
@@ -493,37 +500,40 @@ static enum copy_result update_configs(struct mirror *mirror, struct mirror_topi
                              : copier_worse(result, raise_retention(mirror, topic, &changes));
 }
 
-enum copy_result mirror_update_configs(struct mirror *mirror)
+/* With ZooKeeper, a broker that lags can still list a deleted topic, and then gives the defaults as
+ * its configs. And a topic without an id may be a new one. Only the leaders' logs rule that out. */
+static bool is_confirmed(const struct mirror *mirror, const struct mirror_topic *topic)
+{
+    if (!zookeeper_mode(&mirror->from.talk) && !mirror_lacks_id(topic)) return true;
+    backup_foreach (partition, topic->source->partitions)
+        if (partition->stop != BACKUP_RUNNING || partition->source.goal < 0) return false;
+    return true;
+}
+
+static enum copy_result update_topic(struct mirror *mirror, struct mirror_topic *topic)
+{
+    enum copy_result result = COPY_OK;
+    if (mirror->sets_configs || has_outdated_configs(mirror, topic))
+        result = update_configs(mirror, topic);
+    if (result == COPY_FAILED && !mirror->sets_configs) result = COPY_OK; /* It is a difference. */
+    if (result == COPY_RETRY || topic->missing_partitions == 0) return result;
+    enum copy_result added = add_partitions(&mirror->to, topic);
+    if (added == COPY_FAILED) topic->obstacle = CONDITION_REFUSED;
+    return added == COPY_RETRY ? added : result;
+}
+
+enum copy_result mirror_update_topics(struct mirror *mirror)
 {
     enum copy_result worst = COPY_OK;
+    backup_foreach (topic, mirror->topics) {
+        /* A promotion's report replaces the mirror's, so a repetition would not know. */
+        if (!mirror->sets_configs && !knows_overrides(mirror, topic)) topic->configs_hash = 0;
+        if (topic->state == MIRROR_FOLLOWING && worst != COPY_RETRY && is_confirmed(mirror, topic))
+            worst = copier_worse(worst, update_topic(mirror, topic));
+    }
     backup_foreach (topic, mirror->topics)
-        if (topic->state == MIRROR_FOLLOWING && !mirror_lacks_id(topic) && worst != COPY_RETRY)
-            worst = copier_worse(worst, update_configs(mirror, topic));
+        if (topic->missing_partitions > 0 && topic->obstacle != CONDITION_REFUSED &&
+            is_confirmed(mirror, topic))
+            return worst == COPY_RETRY ? worst : await_partitions(mirror, topic);
     return worst;
-}
-
-enum copy_result mirror_update_changed_configs(struct mirror *mirror)
-{
-    enum copy_result worst = COPY_OK;
-    backup_foreach (topic, mirror->topics) {
-        /* This command's report replaces the mirror's, so a repetition would not know. */
-        if (!knows_overrides(mirror, topic)) topic->configs_hash = 0;
-        if (topic->state == MIRROR_FOLLOWING && !mirror_lacks_id(topic) && worst != COPY_RETRY &&
-            has_outdated_configs(mirror, topic))
-            worst = copier_worse(worst, update_configs(mirror, topic));
-    }
-    return worst == COPY_RETRY ? worst : COPY_OK; /* A refused config is a difference. */
-}
-
-enum copy_result mirror_update_compared_configs(struct mirror *mirror)
-{
-    enum copy_result worst = COPY_OK;
-    backup_foreach (topic, mirror->topics) {
-        if (!mirror_lacks_id(topic) || worst == COPY_RETRY) continue;
-        bool is_due = mirror->sets_configs || has_outdated_configs(mirror, topic);
-        backup_foreach (partition, topic->source->partitions)
-            is_due &= partition->stop == BACKUP_RUNNING;
-        if (is_due) worst = copier_worse(worst, update_configs(mirror, topic));
-    }
-    return worst == COPY_FAILED && !mirror->sets_configs ? COPY_OK : worst;
 }

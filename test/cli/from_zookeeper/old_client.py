@@ -39,6 +39,12 @@ def create(server, topic, partitions=1, wanted=None):
         create(server, topic, partitions, wanted)
 
 
+def create_on(server, topic, broker_id, wanted):
+    accepted(server, "CreateTopics", 3, {"timeoutMs": 60000, "Topics": [{
+        "Name": topic, "NumPartitions": -1, "ReplicationFactor": -1, "Assignments": [{"PartitionIndex": 0, "BrokerIds": [broker_id]}],
+        "Configs": [{"Name": name, "Value": str(value)} for name, value in wanted.items()]}]})
+
+
 def delete(server, topic):
     accepted(server, "DeleteTopics", 2, {"TopicNames": [topic], "TimeoutMs": 60000})
     until(lambda: topic not in topics(server), f"the deletion of {topic}")

@@ -268,6 +268,20 @@ def test_a_mirror_stops_at_a_topic_that_was_recreated_with_fewer_partitions(kafk
     assert client.records(node, topic) == client.records(kafka, topic)
 
 
+def test_only_the_copied_topic_adds_partitions(kafka, node, topic):
+    client.create(kafka, topic)
+    client.write(kafka, topic, b"old")
+    mirror("run", kafka, node, "--once", "--topic", topic)
+    dohle("topic", "alter", topic, "--partitions", 2, "-b", kafka.address)
+    client.write(kafka, topic, b"old", partition=1)
+    mirror("run", kafka, node, "--once", "--topic", topic)
+    recreate(kafka, topic, [b"new"], 3)
+    assert "recreated" in mirror("run", kafka, node, "--once", "--topic", topic, status=1)
+    mirror("status", kafka, node, "--max-lag", 300, status=1)
+    mirror("promote", kafka, node, "--yes", status=1)
+    assert client.topics(node)[topic] == 2 and client.values(node, topic) == [b"old"] * 2
+
+
 @pytest.mark.parametrize(("kind", "count", "configs"), [("v1", 20, {}), ("v2", 20, {}), ("v2", 1, {"retention.ms": 60000})])
 def test_a_running_mirror_stops_at_a_topic_that_was_recreated_between_two_fetches(kafka, node, topic, kind, count, configs):
     client.create(kafka, topic, 1, format_of(kind))

@@ -31,17 +31,20 @@ def secured_listener(ca, port):
 
 
 class Broker:
+    is_controller = False  # For Link.attach(): it has no controller listener.
+
     def __init__(self, cluster, number, settings):
         self.cluster, self.port, self.secured_port, self.process = cluster, free_port(), free_port(), None
         self.address, self.config = f"127.0.0.1:{self.port}", cluster.folder / f"broker-{number}.properties"
         authorizer = "auth.SimpleAclAuthorizer" if number_of(cluster.version) < (2, 4) else "authorizer.AclAuthorizer"
-        write_properties(self.config, {
+        self.settings = {
             **SMALL, "broker.id": number, "zookeeper.connect": cluster.zookeeper, "log.dirs": cluster.folder / f"broker-{number}",
             "zookeeper.connection.timeout.ms": READY_SECONDS * 1000, "zookeeper.session.timeout.ms": 60000,
             "listeners": f"PLAINTEXT://{self.address},SASL_SSL://127.0.0.1:{self.secured_port}", "authorizer.class.name": f"kafka.security.{authorizer}",
-            **secured_listener(cluster.ca, self.port), **settings})
+            **secured_listener(cluster.ca, self.port), **settings}
 
     def launch(self):
+        write_properties(self.config, self.settings)
         with self.config.with_suffix(".log").open("a") as log:
             self.process = subprocess.Popen([*self.cluster.java, "kafka.Kafka", self.config], stdout=log, stderr=log)
 
