@@ -52,6 +52,8 @@ static int execute(struct cli *cli, struct declare_plan *plan)
         code = cli_confirm(cli, "Delete and unset as shown?");
     if (code != CLI_OK || declare_execute(plan) == DECLARE_OK) return code;
     cli_hint(cli, "a part of the plan may have been applied; run the command again for the rest");
+    cli_hint(cli,
+             "to apply the later changes first, leave out the kind that fails with --skip KIND");
     return CLI_FAILED;
 }
 
