@@ -214,24 +214,15 @@ static bool has_lost_partitions(const struct mirror_topic *topic)
     return false;
 }
 
-/* DescribeConfigs takes a name, so only a later Metadata response shows whose configs it gave. */
-static enum copy_result capture_source(struct mirror *mirror)
-{
-    enum copy_result result = capture_all_topics(&mirror->from, &mirror->arena, &mirror->source);
-    if (result != COPY_OK) return result;
-    if (!brokers_renew(&mirror->from)) return COPY_RETRY;
-    return capture_has_same_ids(&mirror->from, &mirror->source)
-               ? COPY_OK
-               : brokers_later(&mirror->from, "a topic was deleted while its configs were read");
-}
-
 enum copy_result mirror_survey(struct mirror *mirror)
 {
     forget_survey(mirror);
     enum copy_result result = capture_all_topics(&mirror->to, &mirror->arena, &mirror->local);
     if (result == COPY_OK && mirror->job->options.from != NULL) {
         result = mirror_renew_source(mirror);
-        if (result == COPY_OK) result = mirror_of_source(mirror, capture_source(mirror));
+        if (result == COPY_OK)
+            result = mirror_of_source(
+                mirror, capture_all_topics(&mirror->from, &mirror->arena, &mirror->source));
     }
     if (result != COPY_OK) return result;
     if (!has_same_source(mirror) ||
@@ -500,10 +491,23 @@ static enum copy_result update_configs(struct mirror *mirror, struct mirror_topi
                              : copier_worse(result, raise_retention(mirror, topic, &changes));
 }
 
+/* DescribeConfigs takes a name, so only a later Metadata response shows whose configs it gave. */
+static enum copy_result reload_before_changes(struct mirror *mirror)
+{
+    bool has_changes = false;
+    backup_foreach (topic, mirror->topics)
+        has_changes = has_changes || (topic->state == MIRROR_FOLLOWING &&
+                                      mirror_config_changes(mirror, topic).count > 0);
+    if (!has_changes || talk_try_metadata(&mirror->from.talk)) return COPY_OK;
+    return brokers_later(&mirror->to, "source cluster: %s", mirror->from.talk.problem);
+}
+
 /* With ZooKeeper, a broker that lags can still list a deleted topic, and then gives the defaults as
  * its configs. And a topic without an id may be a new one. Only the leaders' logs rule that out. */
 static bool is_confirmed(const struct mirror *mirror, const struct mirror_topic *topic)
 {
+    const struct backup_state one = {.topics.items = topic->source, .topics.count = 1};
+    if (!capture_has_same_ids(&mirror->from, &one)) return false;
     if (!zookeeper_mode(&mirror->from.talk) && !mirror_lacks_id(topic)) return true;
     backup_foreach (partition, topic->source->partitions)
         if (partition->stop != BACKUP_RUNNING || partition->source.goal < 0) return false;
@@ -524,16 +528,19 @@ static enum copy_result update_topic(struct mirror *mirror, struct mirror_topic 
 
 enum copy_result mirror_update_topics(struct mirror *mirror)
 {
-    enum copy_result worst = COPY_OK;
+    enum copy_result worst = reload_before_changes(mirror);
     backup_foreach (topic, mirror->topics) {
         /* A promotion's report replaces the mirror's, so a repetition would not know. */
         if (!mirror->sets_configs && !knows_overrides(mirror, topic)) topic->configs_hash = 0;
         if (topic->state == MIRROR_FOLLOWING && worst != COPY_RETRY && is_confirmed(mirror, topic))
             worst = copier_worse(worst, update_topic(mirror, topic));
     }
+    if (worst == COPY_RETRY) return worst;
+    if (!capture_has_same_ids(&mirror->from, &mirror->copy))
+        return brokers_later(&mirror->to, "the source has just deleted a topic");
     backup_foreach (topic, mirror->topics)
         if (topic->missing_partitions > 0 && topic->obstacle != CONDITION_REFUSED &&
             is_confirmed(mirror, topic))
-            return worst == COPY_RETRY ? worst : await_partitions(mirror, topic);
+            return await_partitions(mirror, topic);
     return worst;
 }
