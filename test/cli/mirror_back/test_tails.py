@@ -314,6 +314,24 @@ def test_a_recreated_topic_does_not_reverse_the_direction(prod, standby):
     mirror("demote", prod, standby, "--yes", "--set-aside", new_archive())
 
 
+def test_a_topic_that_returns_after_the_demotion_does_not_reverse_the_direction(prod, standby):
+    for topic in ("orders", "recreated"):
+        create(prod, topic)
+    mirror("run", prod, standby, "--once")
+    promote(standby)
+    demote(prod, standby, new_archive())
+    mirror("run", standby, prod, "--once")
+    promote(prod)
+    delete(prod, "recreated")
+    mirror("demote", prod, standby, "--yes", "--set-aside", new_archive())
+    create(prod, "recreated")
+    write(prod, "recreated", b"live")
+    assert "has taken over" in demote(prod, standby, new_archive(), status=1)
+    mirror("demote", prod, standby, "--yes", "--set-aside", new_archive())
+    mirror("run", prod, standby, "--once")
+    assert values(standby, "recreated") == [b"live"] and write(prod, "recreated", b"later") == 1
+
+
 def test_a_group_that_is_deleted_after_the_demotion_is_a_difference(prod, standby):
     diverge(prod, standby)
     for node in (prod, standby):

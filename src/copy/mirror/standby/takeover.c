@@ -21,15 +21,42 @@ enum takeover takeover_of_topic(const struct mirror *mirror, const struct mirror
     return local > source ? TAKEOVER_BY_LOCAL : TAKEOVER_BY_SOURCE;
 }
 
+static bool is_copy_from(const struct backup_topic *topic, const struct backup_state *cluster)
+{
+    struct view id = backup_config(topic, RESTORE_CONFIG);
+    return sasl_skip(&id, RESTORE_MIRROR_PREFIX) &&
+           view_equal(sasl_until(&id, '/'), cluster->cluster_id);
+}
+
+/* When the topic was last up to date as a mirror, or 0. */
+static int64_t mirrored_ms(const struct mirror_checkpoints *checkpoints,
+                           const struct backup_topic *topic)
+{
+    struct topic_checkpoints stored = mirror_checkpoints_of(checkpoints, topic->name, topic->id);
+    return stored.partition_count > 0 ? stored.partitions->synced_ms : 0;
+}
+
+/* The latest such time of a cluster's topics that the other cluster has since demoted. */
+static int64_t reversed_ms(const struct backup_state *cluster,
+                           const struct mirror_checkpoints *checkpoints,
+                           const struct backup_state *other)
+{
+    int64_t latest_ms = 0;
+    backup_foreach (topic, cluster->topics) {
+        const struct backup_topic *copy = backup_find_topic(other, topic->name);
+        if (copy != NULL && is_copy_from(copy, cluster))
+            latest_ms = MAX(latest_ms, mirrored_ms(checkpoints, topic));
+    }
+    return latest_ms;
+}
+
 /* Higher for a topic that was a mirror later. Once its checkpoints have expired, its range stands
  * in for the time. */
 static int64_t recency(const struct brokers *brokers,
                        const struct mirror_checkpoints *checkpoints,
                        const struct backup_topic *topic)
 {
-    struct topic_checkpoints stored = mirror_checkpoints_of(checkpoints, topic->name, topic->id);
-    return MAX(stored.partition_count > 0 ? stored.partitions->synced_ms : 0,
-               mirror_range_of(brokers, topic->name));
+    return MAX(mirrored_ms(checkpoints, topic), mirror_range_of(brokers, topic->name));
 }
 
 enum takeover takeover_of_cluster(const struct mirror *mirror)
@@ -51,6 +78,8 @@ enum takeover takeover_of_cluster(const struct mirror *mirror)
                                        : recency(&mirror->from, &mirror->reverse, topic->source));
     }
     if (local == 0 && source == 0) return TAKEOVER_UNKNOWN;
+    local = MAX(local, reversed_ms(&mirror->local, &mirror->checkpoints, &mirror->source));
+    source = MAX(source, reversed_ms(&mirror->source, &mirror->reverse, &mirror->local));
     return local >= source ? TAKEOVER_BY_LOCAL : TAKEOVER_BY_SOURCE;
 }
 
@@ -66,12 +95,8 @@ static struct backup_state writable_topics(struct mirror *mirror, const struct b
 
 bool takeover_is_mirrored_by_source(const struct mirror *mirror)
 {
-    backup_foreach (topic, mirror->source.topics) {
-        struct view id = backup_config(topic, RESTORE_CONFIG);
-        if (sasl_skip(&id, RESTORE_MIRROR_PREFIX) &&
-            view_equal(sasl_until(&id, '/'), mirror->local.cluster_id))
-            return true;
-    }
+    backup_foreach (topic, mirror->source.topics)
+        if (is_copy_from(topic, &mirror->local)) return true;
     return false;
 }
 

@@ -3,7 +3,8 @@
  * A promotion moves a topic to a range of leader epochs above its source's (base/copy_ranges.h). So
  * of two writable topics, the one in the higher range was promoted last. A recreated topic starts
  * in range 0 again, and can contradict the others. So a topic with that range counts only if there
- * is no other, and then the one that was a mirror last decides.
+ * is no other, and then the one that was a mirror last decides, also among the topics whose
+ * demotion is complete.
  */
 #pragma once
 
