@@ -81,11 +81,20 @@ def sessions(client):
     assert sorted(errors(c.fetch(Topics=unknown, MaxWaitMs=600000))) == [0, 3, 100]
 
 
+def prepare_to_wait(member, idle):
+    """Lets an empty fetch expire, so that Kafka's next one reacts only to the writes.
+
+    Kafka reads the log to locate a new fetch offset, and responds with that read if enough bytes have arrived just after it. It also keeps the
+    partitions locked for a moment after the response, and misses a write in that time. One thread ends all expired fetches, so that of `idle`,
+    which has another topic, ends after the locks are released."""
+    assert [acquired(member.fetch(MaxWaitMs=500)), acquired(idle.fetch(MaxWaitMs=1))] == [[], []]
+
+
 def several_partitions(client):
     group = Group(client, "several")
-    a = Member(group, "a", (0, 1, 2))
+    a, idle = Member(group, "a", (0, 1, 2)), Member(Group(client, "idle"), "several")
     for partition in range(3):
-        assert acquired(a.fetch(MaxWaitMs=500)) == []  # See minimum_bytes.
+        prepare_to_wait(a, idle)
         a.send("ShareFetch", MaxWaitMs=600000)
         group.produce(1, partition=partition, value=20000 * b"x")
         assert [(p["PartitionIndex"], 20000 * b"x" in p["Records"]) for p in partitions_of(a.receive()) if p["Records"]] == [(partition, True)]
@@ -98,9 +107,9 @@ def several_partitions(client):
 def minimum_bytes(client):
     group = Group(client, "minimum")
     a = Member(group, "a")
-    # Kafka reads the log to locate a new fetch offset, and responds with that read if enough bytes have arrived just after it.
     group.produce(1)
-    assert (a.take(), acquired(a.fetch(MaxWaitMs=500))) == ([(0, 0, 1)], [])
+    assert a.take() == [(0, 0, 1)]
+    prepare_to_wait(a, Member(Group(client, "quiet"), "minimum"))
     a.send("ShareFetch", MaxWaitMs=600000, MinBytes=1000)
     group.produce(1, 1, value=600 * b"x")
     response = a.receive()
