@@ -161,6 +161,9 @@ MUST_USE enum copy_result mirror_renew_source(struct mirror *mirror);
 /* Reads the selected topics of both clusters, and their checkpoints. */
 MUST_USE enum copy_result mirror_survey(struct mirror *mirror);
 
+/* Whether the topic mirrors any topic of that cluster. */
+bool mirror_is_copy_from(const struct backup_topic *topic, const struct backup_state *cluster);
+
 /* Whether the local topic mirrors any topic of the source's cluster. */
 bool mirror_is_of_source(const struct mirror *mirror, const struct mirror_topic *topic);
 

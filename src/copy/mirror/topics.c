@@ -26,11 +26,16 @@ static enum mirror_state state_of(const struct backup_topic *source,
     return local->partitions.count < source->partitions.count ? MIRROR_NEW : MIRROR_FOLLOWING;
 }
 
+bool mirror_is_copy_from(const struct backup_topic *topic, const struct backup_state *cluster)
+{
+    struct view id = backup_config(topic, RESTORE_CONFIG);
+    return sasl_skip(&id, RESTORE_MIRROR_PREFIX) &&
+           view_equal(sasl_until(&id, '/'), cluster->cluster_id);
+}
+
 bool mirror_is_of_source(const struct mirror *mirror, const struct mirror_topic *topic)
 {
-    struct view id = backup_config(topic->local, RESTORE_CONFIG);
-    return sasl_skip(&id, RESTORE_MIRROR_PREFIX) &&
-           view_equal(sasl_until(&id, '/'), mirror->source.cluster_id);
+    return mirror_is_copy_from(topic->local, &mirror->source);
 }
 
 /* A source without ids is identified by its name, unless the copy has the same one. */

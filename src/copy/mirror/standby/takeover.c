@@ -2,7 +2,6 @@
 #include "copy/mirror/standby/takeover.h"
 
 #include "copy/mirror/standby/remedies.h"
-#include "security/sasl/text.h"
 
 #define QUIET_MS       1000
 #define HAS_TAKEN_OVER "the cluster of -b has taken over from that of --from"
@@ -21,13 +20,6 @@ enum takeover takeover_of_topic(const struct mirror *mirror, const struct mirror
     return local > source ? TAKEOVER_BY_LOCAL : TAKEOVER_BY_SOURCE;
 }
 
-static bool is_copy_from(const struct backup_topic *topic, const struct backup_state *cluster)
-{
-    struct view id = backup_config(topic, RESTORE_CONFIG);
-    return sasl_skip(&id, RESTORE_MIRROR_PREFIX) &&
-           view_equal(sasl_until(&id, '/'), cluster->cluster_id);
-}
-
 /* When the topic was last up to date as a mirror, or 0. */
 static int64_t mirrored_ms(const struct mirror_checkpoints *checkpoints,
                            const struct backup_topic *topic)
@@ -44,7 +36,7 @@ static int64_t reversed_ms(const struct backup_state *cluster,
     int64_t latest_ms = 0;
     backup_foreach (topic, cluster->topics) {
         const struct backup_topic *copy = backup_find_topic(other, topic->name);
-        if (copy != NULL && is_copy_from(copy, cluster))
+        if (copy != NULL && mirror_is_copy_from(copy, cluster))
             latest_ms = MAX(latest_ms, mirrored_ms(checkpoints, topic));
     }
     return latest_ms;
@@ -96,7 +88,7 @@ static struct backup_state writable_topics(struct mirror *mirror, const struct b
 bool takeover_is_mirrored_by_source(const struct mirror *mirror)
 {
     backup_foreach (topic, mirror->source.topics)
-        if (is_copy_from(topic, &mirror->local)) return true;
+        if (mirror_is_copy_from(topic, &mirror->local)) return true;
     return false;
 }
 
