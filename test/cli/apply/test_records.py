@@ -43,6 +43,15 @@ def test_an_offline_partition_names_the_way_to_apply_the_rest(server):
     assert apply(server, FILE, "--skip", "records").stdout == NOTHING
 
 
+def test_refused_records_name_the_way_to_apply_the_later_changes(server):
+    file = "topics: {t: {records: [{value: v}]}}\nquotas: [{user: alice, producer_byte_rate: 1000}]"
+    server.control("add api=Produce error=TOPIC_AUTHORIZATION_FAILED")
+    assert "--skip KIND" in apply(server, file, status=1).stderr
+    assert "alice" not in server.dohle("quota list")
+    apply(server, file, "--skip", "records")
+    assert "alice" in server.dohle("quota list")
+
+
 def test_it_is_completed_after_the_producer_id_has_expired():
     with started("--set producer.id.expiration.ms=1 --set producer.id.expiration.check.interval.ms=10") as server:
         interrupt(server, 2)
