@@ -29,6 +29,13 @@ def cut_off_with_its_clients(network, cluster, lost):
             network.firewall(node.id, f"ip saddr {address(lost)} drop")
 
 
+def end_the_suspicion(cluster):
+    """Only metadata that arrives after a heartbeat's response ends it before the session does, and an idle cluster has none."""
+    names = (f"new-metadata-{number}" for number in itertools.count())
+    wait_for("the end of the suspicion", lambda: cluster.create_topic(next(names), assignment=[[2]], settle=False)
+             and "acks=1 writes no longer wait" in cluster[2].output(10**8))
+
+
 @pytest.mark.parametrize("shards", [1, 8])
 def test_a_broker_that_no_node_answers_holds_acks_1_writes(network, shards):
     with Cluster(controllers=["dohle"], brokers=["dohle"] * 3, network=network, settings={"dohle.shards": shards, "broker.session.timeout.ms": 900000}) as cluster:
@@ -44,7 +51,8 @@ def test_a_broker_that_no_node_answers_holds_acks_1_writes(network, shards):
             for node in cluster.nodes:
                 network.remove_firewall(node.id)
             assert values_of(connection.receive(), "ErrorCode") == [NOT_LEADER_OR_FOLLOWER]
-        wait_for("the end of the suspicion", lambda: "acks=1 writes no longer wait" in cluster[2].output(10**8))
+        wait_for("the broker's return", lambda: cluster.partitions("single", cluster[1])[0]["LeaderId"] == 2)
+        end_the_suspicion(cluster)
 
 
 @pytest.mark.parametrize("shards", [1, 8])
@@ -59,9 +67,7 @@ def test_a_held_write_is_acknowledged_when_the_controller_answers_again(network,
             wait_for("the append", lambda: any(b"held" in path.read_bytes() for path in cluster[2].directory.glob("t-0/*.log")))
             network.firewall(1, f"ip saddr {address(2)} drop")
             network.remove_firewall(2)
-            names = (f"new-metadata-{number}" for number in itertools.count())
-            wait_for("the end of the suspicion", lambda: cluster.create_topic(next(names), assignment=[[2]], settle=False)
-                     and "acks=1 writes no longer wait" in cluster[2].output(10**8))
+            end_the_suspicion(cluster)
             assert values_of(connection.receive(), "ErrorCode") == [0]
 
 
