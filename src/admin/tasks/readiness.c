@@ -310,12 +310,12 @@ static void give_reason(const struct readiness *readiness,
     if (lag_ms < 0)
         (void)snprintf(
             out->reason, sizeof(out->reason),
-            "the %s of topic \"%.*s\" are not known to be copied; check that `dohle mirror run` is running",
+            "the %s of topic \"%.*s\" are not known to be copied; check that `dohle mirror run` is running, and read its output",
             readiness_part_name(late), SASL_ARG(topic->name));
     else
         (void)snprintf(
             out->reason, sizeof(out->reason),
-            "the %s of topic \"%.*s\" were last up to date %lld s ago; check that `dohle mirror run` is running",
+            "the %s of topic \"%.*s\" were last up to date %lld s ago; check that `dohle mirror run` is running, and read its output",
             readiness_part_name(late), SASL_ARG(topic->name), (long long)lag_ms / 1000);
 }
 

@@ -118,7 +118,7 @@ static int run_on(struct cli *cli, struct mirror *mirror)
     if (seconds > 0 && verdict.late_count > 0)
         return cli_fail(
             cli, CLI_FAILED,
-            "the lag of %u of the topics is unknown or above %lld s; check that `dohle mirror run` is running",
+            "the lag of %u of the topics is unknown or above %lld s; check that `dohle mirror run` is running, and read its output",
             verdict.late_count, seconds);
     return verdict.failed_count == (seconds > 0 ? 0 : verdict.leftover_count) ? CLI_OK : CLI_FAILED;
 }

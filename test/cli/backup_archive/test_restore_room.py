@@ -55,6 +55,7 @@ def test_a_leader_deletes_nothing_for_a_restore_or_mirror(large, source):
         until(lambda: "do not fit below" in restore(large, node, *ANYWAY, status=1), "the broker's refusal")
         copy = ("run", source, node, "--once", "-t", "large", "--rename", "large=mirrored")
         until(lambda: "do not fit below" in mirror(*copy, "--retry-for", 1, status=1), "the broker's refusal")
+        assert "read its output" in mirror("status", source, node, "--max-lag", 1, status=1)
         lift_limit(node)
         assert report(large, node)["missing"] == []
         mirror(*copy)
