@@ -520,7 +520,7 @@ const struct excuse_row excuse_table[EXCUSES] = {
         "disk-limit-stops-producers", EXCUSE_IN_MOVES, 14,
         .reason = "No producer writes during moves to brokers with a disk limit.",
         .page = "reference/limits.md",
-        .sentence = "When that total exceeds 15/16 of the limit, Dohle deletes the oldest closed "
+        .sentence = "When the segments exceed 15/16 of the limit, Dohle deletes the oldest closed "
                     "segments of any topic, regardless of retention settings."},
 };
 /* clang-format on */

@@ -7,6 +7,5 @@
 
 #include "gen/tags/replica_limit.h"
 
-/* `directories`: at least 1. `other_bytes`: of the journals and the metadata log, which
- * DescribeLogDirs does not list. */
+/* `other_bytes`: of the journals and the metadata log, which DescribeLogDirs does not list. */
 int64_t replica_limit_bytes(int64_t disk_max_bytes, uint32_t directories, int64_t other_bytes);

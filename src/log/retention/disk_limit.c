@@ -32,9 +32,7 @@ void disk_limit_init(struct logs *logs)
     logs->space.segment_max = INT32_MAX;
     if (max == 0) return;
     logs->space.segment_max = (uint32_t)MIN(MAX(max / 16, (uint64_t)SPACE_SEGMENT_MIN), INT32_MAX);
-    /* Each directory reserves this much, and the reserves count towards the limit. */
-    uint64_t reserve = MAX(max / 16 / logs->options.path_count, UINT64_C(1024) * 1024);
-    uint64_t unsynced = reserve / (logs_other_shards(logs) + 1);
+    uint64_t unsynced = MAX(max / 16, UINT64_C(1024) * 1024) / (logs_other_shards(logs) + 1);
     logs->options.unsynced_max_bytes =
         (uint32_t)MIN((uint64_t)logs->options.unsynced_max_bytes, unsynced);
 }
