@@ -9,7 +9,7 @@
 #include "gen/describe_groups_response.h"
 #include "gen/describe_user_scram_credentials_request.h"
 #include "gen/describe_user_scram_credentials_response.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 bool zookeeper_mode(const struct talk *talk)
 {
@@ -107,7 +107,7 @@ bool zookeeper_mode_decode_user(struct talk *talk, struct view *name)
     struct describe_user_scram_credentials_request_user_name user = {.name = *name};
     const struct describe_user_scram_credentials_request request = {.users.items = &user,
                                                                     .users.count = 1};
-    if (!zookeeper_mode(talk) || !sasl_contains(*name, "%")) return true;
+    if (!zookeeper_mode(talk) || !view_contains(*name, "%")) return true;
     const struct describe_user_scram_credentials_response *response = talk_try(
         talk, TALK_ANY,
         &(struct talk_question){&wire_describe_user_scram_credentials_request, &request, 0, NULL});

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "base/arena.h"
+#include "text/view_text.h"
 
 #define BACKUP_LIST(type)                                                                          \
     struct {                                                                                       \
@@ -27,9 +28,6 @@
 #define backup_foreach(item, list)                                                                 \
     for (__typeof__(*(list).items) *(item) = (list).items;                                         \
          (item) != NULL && (item) - (list).items < (ptrdiff_t)(list).count; (item)++)
-
-/* The arguments for "%.*s". */
-#define BACKUP_TEXT(view) (int)(view).size, (const char *)(view).data
 
 /* Before the cluster id in the archive of a demotion, so that its few topics never become the
  * latest point of a backup. */

@@ -6,7 +6,7 @@
 #include "base/sort.h"
 #include "broker/broker.h"
 #include "copy/selection.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define NAME_BYTES 512 /* A name that does not fit is too long for a topic anyway. */
 
@@ -23,7 +23,7 @@ static bool ends_with_asterisk(struct view text)
 static struct rule rule_of(const char *text)
 {
     struct rule rule = {.to = view_of_string(text)};
-    rule.from = sasl_until(&rule.to, '=');
+    rule.from = view_until(&rule.to, '=');
     rule.is_prefix = ends_with_asterisk(rule.from) && ends_with_asterisk(rule.to);
     rule.from.size -= rule.is_prefix;
     rule.to.size -= rule.is_prefix;
@@ -35,7 +35,7 @@ static bool apply_rule(struct rule rule, struct view name, char out[NAME_BYTES])
 {
     uint32_t size = rule.is_prefix ? MIN(name.size, rule.from.size) : name.size;
     if (!view_equal(rule.from, view_of(name.data, size))) return false;
-    (void)snprintf(out, NAME_BYTES, "%.*s%.*s", BACKUP_TEXT(rule.to), (int)(name.size - size),
+    (void)snprintf(out, NAME_BYTES, "%.*s%.*s", VIEW_ARG(rule.to), (int)(name.size - size),
                    (const char *)name.data + size);
     return true;
 }
@@ -82,7 +82,7 @@ int rename_apply(struct copy_job *job, struct arena *arena, struct backup_state 
             return copy_invalid(
                 job,
                 "topic \"%.*s\" cannot be named \"%s\"; change --rename, or use --exclude-topic",
-                BACKUP_TEXT(topic->name), name);
+                VIEW_ARG(topic->name), name);
         *BACKUP_ADD(arena, names) = topic->target;
     }
     sort_items(names.items, names.count, sizeof(struct view), compare_names);
@@ -90,7 +90,7 @@ int rename_apply(struct copy_job *job, struct arena *arena, struct backup_state 
         if (view_equal(names.items[i - 1], names.items[i]))
             return copy_invalid(
                 job, "two topics would be named \"%.*s\"; change --rename, or use --exclude-topic",
-                BACKUP_TEXT(names.items[i]));
+                VIEW_ARG(names.items[i]));
     return JOB_OK;
 }
 

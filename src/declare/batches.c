@@ -13,7 +13,7 @@ static void set_problem(struct declare_batches *batches,
                         struct view text)
 {
     if (batches->problem != NULL) return;
-    batches->problem = sasl_string(text);
+    batches->problem = view_string(text);
     batches->problem_place = record->place;
 }
 
@@ -23,12 +23,12 @@ static struct serde_schema *open_schema(struct declare_plan *plan,
                                         const char *part)
 {
     const struct declare_schema *schema = declaration_find_schema(
-        plan->declaration, declare_format(plan->arena, "%s-%s", sasl_string(topic->name), part));
+        plan->declaration, declare_format(plan->arena, "%s-%s", view_string(topic->name), part));
     if (schema == NULL || !declare_is_ok(plan)) return NULL;
     if (!declare_skips(plan, DECLARE_SCHEMAS)) return declare_open_schema(plan, schema);
     declare_stop(plan, DECLARE_REFUSED, topic->place,
                  "the records need the skipped subject \"%s\"; add --skip records",
-                 sasl_string(schema->subject));
+                 view_string(schema->subject));
     return NULL;
 }
 

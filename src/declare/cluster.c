@@ -29,7 +29,7 @@ static const struct declare_pair *refused_config(const struct declare_topic *top
     const struct declare_pair *found = NULL;
     if (topic == NULL || result->message.size == 0) return NULL;
     declare_foreach (config, topic->configs)
-        if (sasl_contains(result->message, sasl_string(config->name)) &&
+        if (view_contains(result->message, view_string(config->name)) &&
             (found == NULL || config->name.size > found->name.size))
             found = config;
     return found;
@@ -47,9 +47,9 @@ bool declare_check_topic(struct declare_plan *plan, const struct topics_result *
         hint = config_input_hint(CONFIG_TOPIC, config->name, config->value, plan->arena);
     }
     (void)declare_check(plan, place,
-                        declare_format(plan->arena, "topic \"%.*s\"", SASL_ARG(result->name)),
+                        declare_format(plan->arena, "topic \"%.*s\"", VIEW_ARG(result->name)),
                         result->error, result->message);
-    if (!hint.null) declare_hint(plan, "%.*s", SASL_ARG(hint));
+    if (!hint.null) declare_hint(plan, "%.*s", VIEW_ARG(hint));
     if (result->error == KAFKA_INVALID_REPLICATION_FACTOR && declare_updates(plan))
         declare_hint(plan, "start more brokers, or add --max-replicas %d",
                      plan->talk->metadata->brokers.count);
@@ -67,7 +67,7 @@ declare_topic_results declare_fetch_configs(struct declare_plan *plan, const dec
             declare_count_replicas(plan, topic).lowest <= 0)
             declare_stop(plan, DECLARE_UNAVAILABLE, DECLARE_NO_PLACE,
                          "the metadata of topic \"%.*s\" is incomplete; run `dohle cluster health`",
-                         SASL_ARG(*name));
+                         VIEW_ARG(*name));
     }
     if (declare_is_ok(plan) &&
         declare_responded(
@@ -278,7 +278,7 @@ void declare_fail_registry(struct declare_plan *plan,
         plan,
         response->status == 0 || response->status >= 500 ? DECLARE_UNAVAILABLE : DECLARE_REFUSED,
         schema != NULL ? schema->place : DECLARE_NO_PLACE, "subject \"%.*s\": %s",
-        SASL_ARG(subject),
+        VIEW_ARG(subject),
         response->problem != NULL ? response->problem : "the registry's response is incomplete");
 }
 
@@ -298,6 +298,6 @@ struct serde_response declare_call_registry(struct declare_plan *plan,
 const char *declare_fetch_compatibility(struct declare_plan *plan, struct view subject)
 {
     struct serde_request request = {
-        .path = serde_registry_path(plan->arena, "/config/", sasl_string(subject), "")};
+        .path = serde_registry_path(plan->arena, "/config/", view_string(subject), "")};
     return json_tree_text(declare_call_registry(plan, subject, request).json, "compatibilityLevel");
 }

@@ -27,7 +27,7 @@ static bool take_count(struct view *rest, int64_t max, int32_t *out)
 {
     int64_t number = 0;
     if (rest->null) return true;
-    if (!config_parse_int64(sasl_until(rest, ':'), &number) || number < 1 || number > max)
+    if (!config_parse_int64(view_until(rest, ':'), &number) || number < 1 || number > max)
         return false;
     *out = (int32_t)number;
     return true;
@@ -39,13 +39,13 @@ bool declaration_add_topic(struct declaration *declaration, const char *source, 
     struct declare_place place = {source, 0};
     struct view rest = config_trim(text);
     struct declare_topic *topic =
-        declare_read_topic(d, declare_copy(&d->arena, sasl_until(&rest, ':')), place, NULL);
+        declare_read_topic(d, declare_copy(&d->arena, view_until(&rest, ':')), place, NULL);
     if (!take_count(&rest, DECLARE_OPTION_PARTITIONS_MAX, &topic->partitions) ||
         !take_count(&rest, INT16_MAX, &topic->replicas))
         return declare_fail(
             d, place,
             "expected NAME:PARTITIONS[:REPLICAS[:CLEANUP.POLICY]] with 1 to %d partitions, not \"%.*s\"",
-            DECLARE_OPTION_PARTITIONS_MAX, SASL_ARG(text));
+            DECLARE_OPTION_PARTITIONS_MAX, VIEW_ARG(text));
     if (rest.size > 0)
         declare_add_config(
             d, topic,
@@ -70,7 +70,7 @@ static void sort_index(struct declaration *d, declare_index *index, const char *
     declare_foreach (entry, *index)
         if (entry != index->items && view_equal(entry->name, entry[-1].name))
             declare_fail(d, entry->place, "%s \"%s\" is also declared at %s; remove one of them",
-                         kind, sasl_string(entry->name),
+                         kind, view_string(entry->name),
                          declare_place_text(&d->arena, entry[-1].place));
 }
 
@@ -107,7 +107,7 @@ static void place_schema(struct declaration *d,
     if (depth > DECLARE_DEPTH_MAX)
         declare_fail(d, schema->place,
                      "the references of \"%s\" form a cycle, or are more than %d levels deep",
-                     sasl_string(schema->subject), DECLARE_DEPTH_MAX);
+                     view_string(schema->subject), DECLARE_DEPTH_MAX);
     if (*rank != 0 || !declare_is_valid(d)) return;
     declare_foreach (reference, schema->references) {
         const struct declare_schema *other = declaration_find_schema(d, reference->subject);
@@ -149,7 +149,7 @@ static void take_secret(struct declaration *d, struct declare_user *user)
             declare_fail(
                 d, secret->place,
                 "user \"%s\" has another password in a Secret of the same name; remove one of them",
-                sasl_string(user->name));
+                view_string(user->name));
     }
 }
 
@@ -174,8 +174,8 @@ static void complete_prefix(struct declaration *d, struct declare_prefix *prefix
         if (declare_has_prefix(acl->resource, prefix->name)) prefix->gap.kinds = DECLARE_GAP_TOPICS;
     declare_foreach (topic, d->topics)
         if (declare_has_prefix(topic->name, prefix->name)) prefix->gap.kinds = 0;
-    prefix->gap.text = sasl_string(declare_format(
-        &d->arena, "the files declare no topic within \"%.300s\"", sasl_string(prefix->name)));
+    prefix->gap.text = view_string(declare_format(
+        &d->arena, "the files declare no topic within \"%.300s\"", view_string(prefix->name)));
 }
 
 /* A pattern that was written relative to its prefix would let a deletion through. The ACLs of a
@@ -183,15 +183,15 @@ static void complete_prefix(struct declaration *d, struct declare_prefix *prefix
 static void check_exclusion(struct declaration *d, const struct declare_exclusion *exclusion)
 {
     struct view rest = exclusion->pattern;
-    struct view head = sasl_until(&rest, '*');
+    struct view head = view_until(&rest, '*');
     if (d->prefixes.count == 0) return;
     declare_foreach (prefix, d->prefixes)
         if (declare_has_prefix(head, prefix->name) ||
             (!rest.null && declare_has_prefix(prefix->name, head)))
             return;
-    const char *text = sasl_string(declare_format(
+    const char *text = view_string(declare_format(
         &d->arena, "this matches no name within a prefix; did you mean \"%.300s%.300s\"?",
-        sasl_string(d->prefixes.items->name), sasl_string(exclusion->pattern)));
+        view_string(d->prefixes.items->name), view_string(exclusion->pattern)));
     if (d->principals.count == 0)
         declare_fail(d, exclusion->place, "%s", text);
     else

@@ -34,21 +34,21 @@ static struct view line_at(const struct parser *p, yaml_mark_t mark)
 {
     struct view rest = p->text;
     for (size_t i = 0; i < mark.line && !rest.null; i++)
-        (void)sasl_until(&rest, '\n');
-    return rest.null ? VIEW("") : sasl_until(&rest, '\n');
+        (void)view_until(&rest, '\n');
+    return rest.null ? VIEW("") : view_until(&rest, '\n');
 }
 
 /* The line itself is never quoted, because it may hold a secret. */
 static const char *likely_cause(const struct parser *p)
 {
     struct view line = line_at(p, p->yaml.problem_mark);
-    if (sasl_contains(line, "{{") || sasl_contains(line, "{%")) return TEMPLATE_HINT;
-    if (sasl_contains(line, "\t")) return "indent with spaces, not tabs";
-    if (sasl_contains(line, "```")) return "remove the Markdown fence";
-    if (sasl_contains(line, "\xc2\xa0") || sasl_contains(p->text, ":\xc2\xa0"))
+    if (view_contains(line, "{{") || view_contains(line, "{%")) return TEMPLATE_HINT;
+    if (view_contains(line, "\t")) return "indent with spaces, not tabs";
+    if (view_contains(line, "```")) return "remove the Markdown fence";
+    if (view_contains(line, "\xc2\xa0") || view_contains(p->text, ":\xc2\xa0"))
         return "replace the no-break spaces with plain spaces";
-    if (sasl_contains(line, " *")) return "put a value that begins with * in quotes";
-    if (sasl_contains(p->text, "// ")) return "a comment begins with #, not //";
+    if (view_contains(line, " *")) return "put a value that begins with * in quotes";
+    if (view_contains(p->text, "// ")) return "a comment begins with #, not //";
     return "check the indentation, the quotes, and the space after each colon";
 }
 
@@ -102,7 +102,7 @@ static void invalidate(struct declare_node *node, struct declare_place place, st
 
 bool declare_spells_null(struct view text)
 {
-    return text.size == 0 || view_is(text, "~") || sasl_is_ignoring_case(text, "null");
+    return text.size == 0 || view_is(text, "~") || view_is_ignoring_case(text, "null");
 }
 
 const char *declare_key_text(struct arena *arena, struct view key)
@@ -111,8 +111,8 @@ const char *declare_key_text(struct arena *arena, struct view key)
     while (size < key.size && size < 300 && strchr(":= ", key.data[size]) == NULL)
         size++;
     bool is_cut = size + 1 < key.size;
-    return sasl_string(declare_format(arena, "%.*s%s", (int)MIN(size + 1, key.size),
-                                      sasl_string(key), is_cut ? "..." : ""));
+    return view_string(declare_format(arena, "%.*s%s", (int)MIN(size + 1, key.size),
+                                      view_string(key), is_cut ? "..." : ""));
 }
 
 static void decode_binary(struct arena *arena, struct declare_node *node)
@@ -122,7 +122,7 @@ static void decode_binary(struct arena *arena, struct declare_node *node)
     for (uint32_t i = 0; i < node->text.size; i++)
         if (node->text.data[i] > ' ') packed[size++] = node->text.data[i];
     node->type = DECLARE_BINARY;
-    node->text = declare_copy(arena, sasl_unbase64(arena, view_of(packed, size)));
+    node->text = declare_copy(arena, view_unbase64(arena, view_of(packed, size)));
     if (node->text.null) invalidate(node, node->place, VIEW("a !!binary value must be base64"));
 }
 
@@ -141,8 +141,8 @@ static void read_scalar(struct parser *p, struct declare_node *node, struct view
         node->type = declare_spells_null(node->text) ? DECLARE_NULL : DECLARE_PLAIN;
     struct view text = node->text;
     if (node->type == DECLARE_PLAIN &&
-        (sasl_skip(&text, "\xe2\x80\x9c") || sasl_skip(&text, "\xe2\x80\x98") ||
-         sasl_skip(&text, "\xc2\xa0")))
+        (view_skip(&text, "\xe2\x80\x9c") || view_skip(&text, "\xe2\x80\x98") ||
+         view_skip(&text, "\xc2\xa0")))
         invalidate(
             node, node->place,
             VIEW(
@@ -304,7 +304,7 @@ static const struct declare_node *read_node(struct parser *p, uint32_t depth)
         read_sequence(p, node, depth);
     else
         read_mapping(p, node, depth);
-    if (!tag.null && !sasl_skip(&tag, "tag:yaml.org,2002:"))
+    if (!tag.null && !view_skip(&tag, "tag:yaml.org,2002:"))
         invalidate(node, node->place,
                    VIEW("custom tags are not supported; put a value that begins with ! in quotes"));
     if (!anchor.null) define_anchor(p, anchor, node);
@@ -338,7 +338,7 @@ static struct view adapt_json(struct arena *arena, struct view text)
 {
     struct json_tree_error error;
     struct out out;
-    (void)sasl_skip(&text, "\xef\xbb\xbf");
+    (void)view_skip(&text, "\xef\xbb\xbf");
     if (!out_is_utf8(text) ||
         json_tree_parse(text, JSON_TREE_STRICT, DECLARE_DEPTH_MAX, arena, &error) == NULL)
         return text;

@@ -51,11 +51,11 @@ static void put(struct exporter *e, struct view text)
     yaml_scalar_style_t style = YAML_ANY_SCALAR_STYLE;
     if (!out_is_utf8(text))
         declare_stop(&e->plan, DECLARE_REFUSED, DECLARE_NO_PLACE,
-                     "\"%.*s\" is not UTF-8; leave it out with --skip or --prefix", SASL_ARG(text));
+                     "\"%.*s\" is not UTF-8; leave it out with --skip or --prefix", VIEW_ARG(text));
     if (declare_spells_null(text) || text.data[0] == '<' || text.data[0] > '~' ||
         has_old_break(text))
         style = YAML_DOUBLE_QUOTED_SCALAR_STYLE;
-    else if (sasl_contains(text, "\n"))
+    else if (view_contains(text, "\n"))
         style = YAML_LITERAL_SCALAR_STYLE;
     emit(e, yaml_scalar_event_initialize(&e->event, NULL,
                                          is_plain ? NULL : (const yaml_char_t *)YAML_STR_TAG,
@@ -121,8 +121,8 @@ static void warn_about_defaults(struct exporter *e, const struct topics_result *
         declare_notice(
             &e->plan, DECLARE_NO_PLACE,
             "the file lacks %s=%.*s, which topics such as \"%.*s\" inherit from the cluster; for another cluster, run `dohle cluster set %s=%.*s` there",
-            def->name, SASL_ARG(entry->value), SASL_ARG(found->name), def->synonyms[0],
-            SASL_ARG(entry->value));
+            def->name, VIEW_ARG(entry->value), VIEW_ARG(found->name), def->synonyms[0],
+            VIEW_ARG(entry->value));
     }
 }
 
@@ -137,7 +137,7 @@ static void put_topic(struct exporter *e, const struct topics_result *found)
         declare_notice(
             plan, DECLARE_NO_PLACE,
             "could not list the reassignments, so the replicas of topics such as \"%.*s\" may include some that are being moved; check with `dohle cluster rebalance --status`",
-            SASL_ARG(found->name));
+            VIEW_ARG(found->name));
     }
     warn_about_defaults(e, found);
     declare_foreach (entry, found->configs)
@@ -156,7 +156,7 @@ static void put_topic(struct exporter *e, const struct topics_result *found)
                 declare_notice(
                     plan, DECLARE_NO_PLACE,
                     "topic \"%.*s\" has %.*s, which Kafka 4 and Dohle do not know; remove it from the file before you apply it there",
-                    SASL_ARG(found->name), SASL_ARG(config->name));
+                    VIEW_ARG(found->name), VIEW_ARG(config->name));
         }
         end_mapping(e);
     }
@@ -172,7 +172,7 @@ static void put_topics(struct exporter *e)
     declare_foreach (topic, plan->talk->metadata->topics) {
         struct view rest = topic->name;
         if (is_selected(e, topic->name) && !topic->is_internal &&
-            topic_guard_loss(topic->name, registry) == NULL && !sasl_skip(&rest, "__"))
+            topic_guard_loss(topic->name, registry) == NULL && !view_skip(&rest, "__"))
             *DECLARE_ADD(plan->arena, names) = topic->name;
     }
     declare_topic_results results = declare_fetch_configs(plan, &names);

@@ -15,14 +15,14 @@ static bool is_present(struct declaration *d, declare_field *field)
 {
     if (field == NULL || field->value->type == DECLARE_NULL) return false;
     if (field->value->type == DECLARE_INVALID)
-        declare_fail(d, field->value->place, "%s", sasl_string(field->value->text));
+        declare_fail(d, field->value->place, "%s", view_string(field->value->text));
     return declare_is_valid(d);
 }
 
 static const char *label(struct declaration *d, declare_field *field)
 {
     if (field->key.size == 0) return "this";
-    return sasl_string(
+    return view_string(
         declare_format(&d->arena, "\"%s\"", declare_key_text(&d->arena, field->key)));
 }
 
@@ -34,7 +34,7 @@ static const char *join(struct declaration *d, const char *const *words)
         if (i > 0) out_text(&text, words[i + 1] == NULL ? " or " : ", ");
         out_text(&text, words[i]);
     }
-    return sasl_string(declare_take(&d->arena, &text));
+    return view_string(declare_take(&d->arena, &text));
 }
 
 declare_field *fields_get(declare_field *mapping, const char *key)
@@ -68,7 +68,7 @@ void fields_note_gap(struct declaration *d, declare_field *mapping, const char *
     declare_field *field = fields_get_empty(mapping, key);
     if (field == NULL) return;
     struct view text = declare_format(&d->arena, "\"%s\" is empty", key);
-    declare_note_gap(d, (struct declare_gap){field->place, sasl_string(text), kinds});
+    declare_note_gap(d, (struct declare_gap){field->place, view_string(text), kinds});
 }
 
 declare_field *fields_require(struct declaration *d, declare_field *mapping, const char *key)
@@ -111,7 +111,7 @@ static const char *likely_key(struct view key, const char *const *known)
     struct nearest nearest = nearest_to(key);
     for (; *known != NULL; known++) {
         if (view_is(key, *known) ||
-            (strcmp(*known, "replicas") == 0 && sasl_contains(key, "eplication") &&
+            (strcmp(*known, "replicas") == 0 && view_contains(key, "eplication") &&
              declare_has_suffix(key, "factor")))
             return *known;
         nearest_offer(&nearest, *known);
@@ -139,13 +139,13 @@ void fields_check(struct declaration *d, declare_field *mapping, const char *con
         declare_fail(d, mapping->value->place, "%s must have entries such as \"%s: ...\"%s",
                      label(d, mapping), known[0],
                      mapping->value->type == DECLARE_PLAIN &&
-                             sasl_contains(mapping->value->text, ":")
+                             view_contains(mapping->value->text, ":")
                          ? ", with a space after the colon"
                          : "");
     const declare_members *members = fields_members(d, mapping);
     declare_foreach (member, *members) {
         struct view key = member->key;
-        if (!sasl_skip(&key, "x-") && !check_key(d, member, known))
+        if (!view_skip(&key, "x-") && !check_key(d, member, known))
             declare_fail(d, member->place, "unknown key %s; at this indentation, expected %s",
                          label(d, member), join(d, known));
     }
@@ -172,7 +172,7 @@ struct view fields_text(struct declaration *d, declare_field *field)
 
 void fields_check_name(struct declaration *d, struct declare_place place, struct view name)
 {
-    if (name.size > INT16_MAX || !sasl_in_range(name, 1, UINT8_MAX) || !out_is_utf8(name))
+    if (name.size > INT16_MAX || !view_in_range(name, 1, UINT8_MAX) || !out_is_utf8(name))
         declare_fail(d, place, "a name must be text of 1 to %d bytes", INT16_MAX);
 }
 
@@ -206,8 +206,8 @@ int64_t fields_integer(struct declaration *d, declare_field *field, int64_t min,
     if (text.null || (config_parse_int64(text, &number) && number >= min && number <= max))
         return number;
     declare_fail(d, field->place, "%s must be a whole number from %lld to %lld, not \"%.100s\"%s",
-                 label(d, field), (long long)min, (long long)max, sasl_string(text),
-                 sasl_contains(text, "$") ? "; replace variables first, such as with `envsubst`"
+                 label(d, field), (long long)min, (long long)max, view_string(text),
+                 view_contains(text, "$") ? "; replace variables first, such as with `envsubst`"
                                           : "");
     return DECLARE_DEFAULT;
 }
@@ -217,9 +217,9 @@ int fields_choice(struct declaration *d, declare_field *field, const char *const
     struct view text = fields_text(d, field);
     if (text.null) return DECLARE_DEFAULT;
     for (int i = 0; choices[i] != NULL; i++)
-        if (sasl_is_ignoring_case(text, choices[i])) return i;
+        if (view_is_ignoring_case(text, choices[i])) return i;
     declare_fail(d, field->place, "%s must be %s, not \"%.100s\"", label(d, field),
-                 join(d, choices), sasl_string(text));
+                 join(d, choices), view_string(text));
     return DECLARE_DEFAULT;
 }
 
@@ -227,7 +227,7 @@ void fields_check_values(struct declaration *d, declare_field *mapping)
 {
     const declare_members *members = fields_members(d, mapping);
     declare_foreach (member, *members) {
-        bool has_colon = sasl_contains(member->key, ":");
+        bool has_colon = view_contains(member->key, ":");
         if (member->value->type == DECLARE_NULL && member->value->text.size == 0 &&
             (has_colon || mapping->value->has_braces))
             declare_fail(d, member->place,
@@ -240,9 +240,9 @@ void fields_check_values(struct declaration *d, declare_field *mapping)
 static void put_plain(struct declaration *d, struct view text, struct out *out)
 {
     struct json_tree_error error;
-    if (sasl_is_ignoring_case(text, "true"))
+    if (view_is_ignoring_case(text, "true"))
         out_text(out, "true");
-    else if (sasl_is_ignoring_case(text, "false"))
+    else if (view_is_ignoring_case(text, "false"))
         out_text(out, "false");
     else if (json_tree_is(json_tree_parse(text, JSON_TREE_STRICT, 1, &d->arena, &error),
                           JSON_TREE_NUMBER))

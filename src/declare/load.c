@@ -24,7 +24,7 @@ static const char *describe_error(struct declaration *d, int error)
 {
     if (error == ENXIO) return "not a regular file";
     if (error != EFBIG) return strerror(error);
-    return sasl_string(
+    return view_string(
         declare_format(&d->arena, "the files have more than %u MiB together; apply them in parts",
                        DECLARE_TEXT_MAX_BYTES >> 20));
 }
@@ -45,24 +45,24 @@ static struct view identity_of(struct declaration *d, const char *path)
 
 const char *declare_read_named_file(struct declaration *d, declare_field *field, struct view *out)
 {
-    const char *name = sasl_string(fields_name(d, field));
+    const char *name = view_string(fields_name(d, field));
     const char *base = field->place.source;
     const char *slash = strrchr(base, '/');
     struct view text;
     if (!declare_is_valid(d)) return d->error;
     if (name[0] != '/' && slash != NULL)
-        name = sasl_string(declare_format(&d->arena, "%.*s/%s", (int)(slash - base), base, name));
+        name = view_string(declare_format(&d->arena, "%.*s/%s", (int)(slash - base), base, name));
     int result =
         file_read_all(name, (uint32_t)(DECLARE_TEXT_MAX_BYTES - d->read_bytes), &d->arena, &text);
     if (result != 0)
-        return sasl_string(declare_format(
+        return view_string(declare_format(
             &d->arena, "could not read %s: %s",
             view_is(field->key, "file") ? name
                                         : "its password-file, whose path is relative to this file",
             describe_error(d, -result)));
     d->read_bytes += text.size;
     *DECLARE_ADD(&d->arena, d->named_files) = identity_of(d, name);
-    (void)sasl_skip(&text, "\xef\xbb\xbf");
+    (void)view_skip(&text, "\xef\xbb\xbf");
     *out = text;
     return NULL;
 }
@@ -92,7 +92,7 @@ static void load_text(struct load *load, const char *path, struct view text)
         return;
     }
     d->read_bytes += text.size;
-    path = sasl_string(declare_copy(&d->arena, view_of_string(path)));
+    path = view_string(declare_copy(&d->arena, view_of_string(path)));
     declare_members documents = declare_parse(d, path, text);
     if (documents.count == 0)
         declare_note_skipped(d, (struct declare_place){path, 0}, "this file is empty");
@@ -152,7 +152,7 @@ static void load_folder(struct load *load, const char *path)
     for (int i = 0; i < count; i++) {
         is_empty &= entries[i]->d_name[0] == '.';
         if (entries[i]->d_name[0] != '.' && declare_is_valid(d))
-            load_path(load, sasl_string(declare_format(&d->arena, "%s%s%s", path, slash,
+            load_path(load, view_string(declare_format(&d->arena, "%s%s%s", path, slash,
                                                        entries[i]->d_name)));
         free(entries[i]);
     }

@@ -107,7 +107,7 @@ bool declare_check(struct declare_plan *plan,
     bool may_pass = talk_is_retriable(error) || error == KAFKA_INVALID_REPLICATION_FACTOR;
     if (message.size == 0) message = view_of_string(talk_error_text(error));
     declare_stop(plan, may_pass ? DECLARE_UNAVAILABLE : DECLARE_REFUSED, place, "%.*s: %.*s (%s)",
-                 SASL_ARG(what), SASL_ARG(message), kafka_error_name(error));
+                 VIEW_ARG(what), VIEW_ARG(message), kafka_error_name(error));
     if (error == KAFKA_CLUSTER_AUTHORIZATION_FAILED && declare_updates(plan))
         declare_hint(
             plan,
@@ -140,7 +140,7 @@ bool declare_pause(struct declare_plan *plan, uint32_t *retries, struct view awa
     declare_stop(
         plan, DECLARE_UNAVAILABLE, DECLARE_NO_PLACE,
         "the cluster does not show \"%.*s\" as planned; a broker may lag, another client may have changed it, or this login may lack Describe on it",
-        SASL_ARG(awaited));
+        VIEW_ARG(awaited));
     return false;
 }
 
@@ -206,7 +206,7 @@ static void warn_of_new_access(struct declare_plan *plan, enum declare_kind kind
             declare_notice(
                 plan, user->place,
                 "creating user \"%s\", which this existing cluster lacks; if it was deleted on purpose, remove it from the file and run `dohle user delete %s`",
-                sasl_string(user->name), sasl_string(user->name));
+                view_string(user->name), view_string(user->name));
         else
             declare_notice(
                 plan, acl->place,

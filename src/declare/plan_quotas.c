@@ -33,7 +33,7 @@ static void check_result(struct declare_plan *plan,
         (void)declare_take_entity_part(&entity, part->entity_type, part->entity_name);
     declare_foreach (quota, plan->declaration->quotas)
         if (declare_compare_entities(quota, &entity) == 0 &&
-            (refused == NULL || sasl_contains(result->error_message, sasl_string(quota->key))))
+            (refused == NULL || view_contains(result->error_message, view_string(quota->key))))
             refused = quota;
     (void)declare_check(plan, refused != NULL ? refused->place : DECLARE_NO_PLACE,
                         refused != NULL ? refused->key : VIEW("a quota"), result->error_code,
@@ -86,9 +86,9 @@ static struct view entity_text(struct declare_plan *plan, const struct declare_q
     struct view text = VIEW("");
     for (int i = 0; i < DECLARE_ENTITY_TYPES; i++)
         if (!quota->entity[i].null)
-            text = declare_format(plan->arena, "%s%s%s=%.*s", sasl_string(text),
+            text = declare_format(plan->arena, "%s%s%s=%.*s", view_string(text),
                                   text.size > 0 ? "," : "", declare_entity_types[i],
-                                  SASL_ARG(quota->entity[i]));
+                                  VIEW_ARG(quota->entity[i]));
     return text;
 }
 
@@ -99,7 +99,7 @@ static void show_undeclared(struct declare_plan *plan, const declare_quotas *exi
         struct view user = quota->entity[DECLARE_USER];
         bool is_of_user =
             !user.null &&
-            declare_owns_principal(d, declare_format(plan->arena, "User:%.*s", SASL_ARG(user)));
+            declare_owns_principal(d, declare_format(plan->arena, "User:%.*s", VIEW_ARG(user)));
         if ((!is_of_user && DECLARE_FIND(d->quotas, quota, declare_compare_entities) == NULL) ||
             DECLARE_FIND(d->quotas, quota, declare_compare_quotas) != NULL)
             continue;

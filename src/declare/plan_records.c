@@ -28,7 +28,7 @@ static bool finish(const struct declare_batches *batches, struct talk_call *call
     bool is_offline = call->error == KAFKA_LEADER_NOT_AVAILABLE;
     (void)declare_check(plan, batches->topic->place,
                         declare_format(plan->arena, "the first records of %s-%d",
-                                       sasl_string(batches->topic->name), call->to.number),
+                                       view_string(batches->topic->name), call->to.number),
                         call->error, is_offline ? VIEW("the partition has no leader") : problem);
     if (is_offline && declare_updates(plan))
         declare_hint(plan, "run `dohle cluster health`, or add --skip records to apply the rest");
@@ -204,16 +204,16 @@ static void warn_about_subject(struct declare_plan *plan,
                                const struct declare_topic *topic,
                                const char *part)
 {
-    struct view subject = declare_format(plan->arena, "%s-%s", sasl_string(topic->name), part);
+    struct view subject = declare_format(plan->arena, "%s-%s", view_string(topic->name), part);
     if (declaration_find_schema(plan->declaration, subject) != NULL) return;
     struct serde_request request = {.path = serde_registry_path(plan->arena, "/subjects/",
-                                                                sasl_string(subject),
+                                                                view_string(subject),
                                                                 "/versions/latest")};
     if (serde_registry_call(plan->options.registry, &request, plan->arena).problem == NULL)
         declare_notice(
             plan, topic->place,
             "the records are not encoded with the registered subject \"%s\"; to encode them, declare it below \"schemas\"",
-            sasl_string(subject));
+            view_string(subject));
 }
 
 /* A start must not wait for the registry only for the sake of a warning. */
@@ -242,7 +242,7 @@ static void plan_topic(struct declare_plan *plan,
         declare_notice(
             plan, topic->place,
             "the first records of topic \"%s\" are not checked, because a partition has no leader",
-            sasl_string(topic->name));
+            view_string(topic->name));
         return;
     }
     struct declare_batches batches = declare_distribute(plan, topic, MAX(planned->partitions, 1));
@@ -288,7 +288,7 @@ static void write_topic(struct declare_plan *plan, const struct declare_topic *t
         declare_notice(
             plan, topic->place,
             "the first records are not written, because a client has written to topic \"%s\" meanwhile",
-            sasl_string(topic->name));
+            view_string(topic->name));
     if (found != SURVEY_PENDING) return;
     int32_t first = first_partition(&batches);
     request_each(&batches, build_produce, first, first + 1);

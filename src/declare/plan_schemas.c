@@ -17,7 +17,7 @@ static const char *path_of(struct declare_plan *plan,
                            struct view subject,
                            const char *rest)
 {
-    return serde_registry_path(plan->arena, before, sasl_string(subject), rest);
+    return serde_registry_path(plan->arena, before, view_string(subject), rest);
 }
 
 /* As the plan's `versions`. */
@@ -39,10 +39,10 @@ static struct serde_schema *download(struct declare_plan *plan,
 {
     struct serde_error error = {0};
     struct serde_schema *schema =
-        serde_schema_by_subject(plan->options.registry, sasl_string(subject), version, &error);
+        serde_schema_by_subject(plan->options.registry, view_string(subject), version, &error);
     if (schema == NULL)
         declare_stop(plan, error.unavailable ? DECLARE_UNAVAILABLE : DECLARE_REFUSED, place,
-                     "subject \"%s\": %s", sasl_string(subject), error.text);
+                     "subject \"%s\": %s", view_string(subject), error.text);
     return schema;
 }
 
@@ -85,7 +85,7 @@ static void collect_references(struct declare_plan *plan,
                 declare_hint(
                     plan,
                     "to refer to the declared schema of \"%s\", remove the reference's \"version\"",
-                    sasl_string(reference->subject));
+                    view_string(reference->subject));
             return;
         }
         for (uint32_t i = 0; i < stored->reference_count; i++)
@@ -114,7 +114,7 @@ static void check_syntax(struct declare_plan *plan, const struct declare_schema 
     if (build_input(plan, schema, &input) &&
         schemas_parse(plan->talk->mem, &input, &parsed, &error) != SCHEMAS_OK)
         declare_stop(plan, DECLARE_REFUSED, schema->place, "the %s schema of \"%s\" is invalid: %s",
-                     schema->type, sasl_string(schema->subject), error.message);
+                     schema->type, view_string(schema->subject), error.message);
     schemas_free(parsed);
 }
 
@@ -129,7 +129,7 @@ struct serde_schema *declare_open_schema(struct declare_plan *plan,
     struct serde_schema *parsed = serde_schema_from_input(plan->options.registry, &input, &error);
     if (parsed == NULL)
         declare_stop(plan, DECLARE_REFUSED, schema->place, "subject \"%s\": %s",
-                     sasl_string(schema->subject), error.text);
+                     view_string(schema->subject), error.text);
     return parsed;
 }
 
@@ -196,7 +196,7 @@ static void check_compatibility(struct declare_plan *plan,
         json_tree_first(json_tree_get(verdict, "messages"), JSON_TREE_ARRAY);
     declare_stop(
         plan, DECLARE_REFUSED, schema->place,
-        "the schema is not compatible with the subject \"%s\": %s", sasl_string(schema->subject),
+        "the schema is not compatible with the subject \"%s\": %s", view_string(schema->subject),
         json_tree_is(reason, JSON_TREE_STRING) ? reason->text : "the registry gives no reason");
     declare_hint(
         plan,

@@ -166,8 +166,8 @@ static void check_collisions(struct declare_plan *plan)
             declare_stop(
                 plan, DECLARE_REFUSED, entry->place,
                 "topic \"%s\" collides with \"%s\", because '.' and '_' are equivalent; rename one of them",
-                sasl_string(d->topics.items[entry->position].name),
-                sasl_string(d->topics.items[entry[-1].position].name));
+                view_string(d->topics.items[entry->position].name),
+                view_string(d->topics.items[entry[-1].position].name));
 }
 
 static void plan_missing(struct declare_plan *plan)
@@ -182,7 +182,7 @@ static void plan_missing(struct declare_plan *plan)
             planned(plan, topic)->state = PLANNED_UNTOUCHED;
             declare_notice(plan, topic->place,
                            "topic \"%s\" is left to the cluster, because it is internal",
-                           sasl_string(topic->name));
+                           view_string(topic->name));
         } else if (talk_find_topic(plan->talk, topic->name) == NULL) {
             add_creation(plan, topic);
         }
@@ -290,7 +290,7 @@ static void plan_partitions(struct declare_plan *plan,
                             const struct declare_topic *topic,
                             const topic_metadata *metadata)
 {
-    const char *name = sasl_string(topic->name);
+    const char *name = view_string(topic->name);
     int32_t count = metadata->partitions.count;
     if (topic->partitions == DECLARE_DEFAULT || topic->partitions == count) return;
     if (topic->partitions < count) {
@@ -329,7 +329,7 @@ static void check_replicas(struct declare_plan *plan,
                            const struct declare_topic *topic,
                            struct declare_replicas found)
 {
-    const char *name = sasl_string(topic->name);
+    const char *name = view_string(topic->name);
     int32_t replicas = found.lowest;
     if (topic->replicas == DECLARE_DEFAULT) return;
     if (replicas <= topic->replicas && replicas >= limit_replicas(plan, topic->replicas)) {
@@ -394,7 +394,7 @@ static void plan_configs(struct declare_plan *plan,
             declare_notice(
                 plan, topic->place,
                 "without its own %.*s, topic \"%s\" may lose records to the cluster's retention; to keep the config, declare it",
-                SASL_ARG(entry->name), sasl_string(topic->name));
+                VIEW_ARG(entry->name), view_string(topic->name));
         if (topic->empty_config.line > 0)
             declare_refuse_empty(
                 plan, &(struct declare_gap){topic->empty_config, "\"config\" is empty", 0});
@@ -545,7 +545,7 @@ static void recheck_deletions(struct declare_plan *plan)
         if (!uuid_equal(topic->topic_id, ids.items[i]))
             declare_stop(plan, DECLARE_REFUSED, DECLARE_NO_PLACE,
                          "topic \"%.*s\" was recreated after the plan was made",
-                         SASL_ARG(topic->name));
+                         VIEW_ARG(topic->name));
         names.items[kept++] = names.items[i];
     }
     names.count = kept;
@@ -554,7 +554,7 @@ static void recheck_deletions(struct declare_plan *plan)
         const char *protection = protection_of(plan, found);
         if (protection != NULL)
             declare_stop(plan, DECLARE_REFUSED, DECLARE_NO_PLACE, "topic \"%.*s\" is now %s",
-                         SASL_ARG(found->name), protection);
+                         VIEW_ARG(found->name), protection);
     }
 }
 

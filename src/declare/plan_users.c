@@ -21,7 +21,7 @@ static uint32_t needed_mechanisms(const struct declare_plan *plan,
 static void plan_user(struct declare_plan *plan, const struct declare_user *user, uint32_t existing)
 {
     uint32_t needed = needed_mechanisms(plan, user, existing);
-    const char *name = sasl_string(user->name);
+    const char *name = view_string(user->name);
     if (needed == 0) return;
     if (user->password.null && user->is_optional) {
         declare_notice(plan, user->place, "user \"%s\" gets no password; %s", name,
@@ -31,7 +31,7 @@ static void plan_user(struct declare_plan *plan, const struct declare_user *user
     } else if (user->password.null) {
         declare_stop(plan, DECLARE_REFUSED, user->place, "user \"%s\" needs a password; %s", name,
                      user->no_password);
-    } else if (!sasl_in_range(user->password, ' ', UINT8_MAX) || !out_is_utf8(user->password)) {
+    } else if (!view_in_range(user->password, ' ', UINT8_MAX) || !out_is_utf8(user->password)) {
         declare_stop(plan, DECLARE_REFUSED, user->place,
                      "the password of \"%s\" must be one line of UTF-8 text, without a line break",
                      name);
@@ -40,7 +40,7 @@ static void plan_user(struct declare_plan *plan, const struct declare_user *user
             plan, DECLARE_REFUSED, user->place,
             "the password of \"%s\" is a placeholder; replace it first, or set it with `dohle user set %s`",
             name, name);
-    } else if (!sasl_in_range(user->name, ' ', '~')) {
+    } else if (!view_in_range(user->name, ' ', '~')) {
         declare_stop(plan, DECLARE_REFUSED, user->place,
                      "a SCRAM user name must be printable ASCII");
     } else {

@@ -20,9 +20,9 @@ static struct view without_exponent(struct declaration *d,
 {
     char *end = NULL;
     if (def == NULL || (def->type != CONFIG_INT && def->type != CONFIG_LONG) ||
-        !sasl_contains(value, "e+"))
+        !view_contains(value, "e+"))
         return value;
-    double number = strtod(sasl_string(value), &end);
+    double number = strtod(view_string(value), &end);
     return *end == '\0' && declare_is_whole(number)
                ? declare_format(&d->arena, "%lld", (long long)number)
                : value;
@@ -34,7 +34,7 @@ void declare_add_config(struct declaration *d,
                         struct declare_pair config)
 {
     const struct config_def *def = config_find(CONFIG_TOPIC, config.name);
-    const char *name = sasl_string(config.name);
+    const char *name = view_string(config.name);
     fields_check_name(d, config.place, config.name);
     if (config.value.null)
         declare_fail(
@@ -55,8 +55,8 @@ void declare_add_config(struct declaration *d,
     } else if (fault != CONFIG_OK && fault != CONFIG_E_RANGE) {
         struct view requirement = config_requirement(def, fault, &d->arena);
         struct view hint = config_input_hint(CONFIG_TOPIC, config.name, config.value, &d->arena);
-        declare_fail(d, config.place, "%s %.*s, not \"%.100s\"%s%.*s", name, SASL_ARG(requirement),
-                     sasl_string(config.value), hint.null ? "" : "; ", SASL_ARG(hint));
+        declare_fail(d, config.place, "%s %.*s, not \"%.100s\"%s%.*s", name, VIEW_ARG(requirement),
+                     view_string(config.value), hint.null ? "" : "; ", VIEW_ARG(hint));
     } else if (topic->configs.count == CONFIGS_MAX) {
         declare_fail(d, config.place, "a topic has at most %d configs", CONFIGS_MAX);
     } else {
@@ -85,7 +85,7 @@ struct declare_topic *declare_read_topic(struct declaration *d,
     struct declare_topic *topic = DECLARE_ADD(&d->arena, d->topics);
     struct view fault = cluster_topic_name_fault(name);
     if (!fault.null)
-        declare_fail(d, place, "topic \"%.*s\": %.*s", SASL_ARG(name), SASL_ARG(fault));
+        declare_fail(d, place, "topic \"%.*s\": %.*s", VIEW_ARG(name), VIEW_ARG(fault));
     topic->name = name;
     topic->place = place;
     topic->partitions =
@@ -104,15 +104,15 @@ void declare_password_from_variable(struct declaration *d,
                                     struct declare_user *user,
                                     struct view variable)
 {
-    struct view value = view_of_string(getenv(sasl_string(variable)));
+    struct view value = view_of_string(getenv(view_string(variable)));
     user->password = value.size > 0 ? declare_copy(&d->arena, value) : VIEW_NULL;
-    user->no_password = sasl_string(
-        declare_format(&d->arena, "set the environment variable %s", sasl_string(variable)));
+    user->no_password = view_string(
+        declare_format(&d->arena, "set the environment variable %s", view_string(variable)));
 }
 
 struct view declare_add_principal(struct declaration *d, struct view user)
 {
-    struct view principal = declare_format(&d->arena, "User:%s", sasl_string(user));
+    struct view principal = declare_format(&d->arena, "User:%s", view_string(user));
     *DECLARE_ADD(&d->arena, d->principals) = principal;
     return principal;
 }
@@ -164,7 +164,7 @@ void declare_read_operations(struct declaration *d,
                 declare_fail(
                     d, item->place,
                     "\"%.*s\" is no operation such as read, write, describe or all; `dohle help acl add` lists them",
-                    SASL_ARG(name));
+                    VIEW_ARG(name));
             if ((seen & 1U << acl.operation) != 0) continue;
             *DECLARE_ADD(&d->arena, d->acls) = acl;
             warn_about_acl(d, &acl);
@@ -183,7 +183,7 @@ void declare_read_quota(struct declaration *d, struct declare_quota quota, decla
     quota.place = value->place;
     if (!config_parse_double(text, &quota.value) || !isfinite(quota.value) || quota.value <= 0)
         declare_fail(d, value->place, "%s must be a number above 0, not \"%.100s\"",
-                     sasl_string(value->key), sasl_string(text));
-    quota.value = strtod(sasl_string(text), NULL); /* Rounds as an export expects. */
+                     view_string(value->key), view_string(text));
+    quota.value = strtod(view_string(text), NULL); /* Rounds as an export expects. */
     *DECLARE_ADD(&d->arena, d->quotas) = quota;
 }

@@ -51,15 +51,15 @@ static void read_topic(struct declaration *d, declare_field *entry)
         declare_fail(
             d, entry->place,
             "\"%.300s\" is read as a topic's name; write a topic as \"NAME: {partitions: 3}\", or check the indentation",
-            sasl_string(entry->key));
+            view_string(entry->key));
     declare_foreach (member, entry->value->members) {
         struct view key = member->key;
-        if (!sasl_skip(&key, "x-") &&
+        if (!view_skip(&key, "x-") &&
             (declare_has_suffix(key, "schema") || view_is(key, "schemas")))
             declare_fail(
                 d, member->place,
                 "a schema belongs in the top-level section \"schemas\", as in \"schemas: {%.300s-value: {file: FILE}}\"",
-                sasl_string(entry->key));
+                view_string(entry->key));
     }
     fields_check(d, entry, keys);
     struct declare_topic *topic = declare_read_topic(d, entry->key, entry->place, entry);
@@ -147,8 +147,8 @@ static void read_password_variable(struct declaration *d,
                                    struct view name)
 {
     declare_password_from_variable(d, user, name);
-    if (strspn(sasl_string(name), "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") < name.size ||
-        !sasl_contains(name, "_"))
+    if (strspn(view_string(name), "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") < name.size ||
+        !view_contains(name, "_"))
         user->no_password = "set the environment variable whose name is in \"password-env\"";
 }
 
@@ -156,10 +156,10 @@ static void read_password_variable(struct declaration *d,
 static bool may_have_password(declare_field *member)
 {
     struct view key = member->key;
-    if (view_is(key, "password") || sasl_contains(key, "password:") ||
-        sasl_contains(key, "password="))
+    if (view_is(key, "password") || view_contains(key, "password:") ||
+        view_contains(key, "password="))
         return true;
-    return member->value->type == DECLARE_NULL && !sasl_skip(&key, "x-") &&
+    return member->value->type == DECLARE_NULL && !view_skip(&key, "x-") &&
            !view_is(key, "mechanism") && !view_is(key, "password-file") &&
            !view_is(key, "password-env");
 }
@@ -172,7 +172,7 @@ static void read_user(struct declaration *d, declare_field *entry)
     struct declare_user *user = declare_add_user(d, fields_key_name(d, entry), entry->place);
     (void)declare_add_principal(d, user->name);
     if (entry->value->type == DECLARE_NULL && user->password.null &&
-        strpbrk(sasl_string(user->name), ":=") != NULL)
+        strpbrk(view_string(user->name), ":=") != NULL)
         declare_fail(d, entry->place,
                      NO_PASSWORD_HERE ", or give the value {} to a name with : or =");
     declare_field *file = fields_get(entry, "password-file");
@@ -224,9 +224,9 @@ static void read_acl(struct declaration *d, declare_field *entry)
         declare_fail(
             d, principal->place,
             "the principal has no name, as after a variable that is not set; for everyone, write User:*");
-    if (!sasl_contains(acl.principal, ":"))
+    if (!view_contains(acl.principal, ":"))
         declare_fail(d, entry->place, "a principal has a type; did you mean \"User:%.300s\"?",
-                     sasl_string(acl.principal));
+                     view_string(acl.principal));
     if (fields_choice(d, fields_get(entry, "prefixed"), DECLARE_WORDS("true", "false")) == 0)
         acl.pattern_type = ACL_PREFIXED;
     for (size_t i = 0; i < ARRAY_SIZE(resources); i++) {
@@ -261,7 +261,7 @@ static void read_quota(struct declaration *d, declare_field *entry)
                          DECLARE_DEFAULT_ENTITY);
     }
     struct view user = quota.entity[DECLARE_USER];
-    if (sasl_skip(&user, "User:"))
+    if (view_skip(&user, "User:"))
         declare_warn(d, entry->place, "a quota names a user without \"User:\"");
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
         quota.key = view_of_string(keys[i]);
@@ -279,7 +279,7 @@ static void read_prefix(struct declaration *d, declare_field *item)
 {
     struct view prefix = fields_name(d, item);
     if (declare_has_suffix(prefix, "*")) declare_fail(d, item->place, "write the prefix without *");
-    if (sasl_contains(prefix, ","))
+    if (view_contains(prefix, ","))
         declare_fail(d, item->place, "write several prefixes as a list, such as [shop., billing.]");
     *DECLARE_ADD(&d->arena, d->prefixes) =
         (struct declare_prefix){prefix, .gap.place = item->place};
@@ -290,7 +290,7 @@ static void read_exclusion(struct declaration *d, declare_field *item)
 {
     struct view pattern = fields_name(d, item);
     if (!declare_is_valid(d)) return;
-    if (strpbrk(sasl_string(pattern), "\\^$|()[]{}+?, ") != NULL ||
+    if (strpbrk(view_string(pattern), "\\^$|()[]{}+?, ") != NULL ||
         declare_has_prefix(pattern, VIEW(".*")))
         declare_fail(
             d, item->place,
@@ -298,7 +298,7 @@ static void read_exclusion(struct declaration *d, declare_field *item)
     if (strchr("._-", pattern.data[pattern.size - 1]) != NULL)
         declare_fail(d, item->place,
                      "\"exclude\" takes whole names; for a prefix, write \"%.300s*\"",
-                     sasl_string(pattern));
+                     view_string(pattern));
     *DECLARE_ADD(&d->arena, d->exclusions) = (struct declare_exclusion){pattern, item->place};
 }
 

@@ -72,7 +72,7 @@ static void read_quotas(struct declaration *d, struct view user, declare_field *
 static struct view secret_id(struct declaration *d, struct view name, struct view key)
 {
     return declare_format(&d->arena, "%.*s/%.*s", (int)MIN(name.size, 253U),
-                          name.null ? "" : sasl_string(name), SASL_ARG(key));
+                          name.null ? "" : view_string(name), VIEW_ARG(key));
 }
 
 /* Without a reference, Strimzi generates a password into a Secret with the user's name. */
@@ -92,9 +92,9 @@ static void read_credential(struct declaration *d, struct view name, declare_fie
     user->mechanisms = 1U << SASL_SCRAM_SHA_512;
     user->is_optional = true;
     user->secret = secret_id(d, name, key);
-    user->no_password = sasl_string(
+    user->no_password = view_string(
         declare_format(&d->arena, "%s, or add the Secret \"%.*s\" with the key \"%.*s\"",
-                       user->no_password, SASL_ARG(name), SASL_ARG(key)));
+                       user->no_password, VIEW_ARG(name), VIEW_ARG(key)));
 }
 
 static void read_user(struct declaration *d, declare_field *object, declare_field *spec)
@@ -111,7 +111,7 @@ static void read_user(struct declaration *d, declare_field *object, declare_fiel
                              DECLARE_WORDS("scram-sha-512", "tls", "tls-external"));
     if (!declare_is_valid(d)) return;
     if (type == AUTHENTICATION_SCRAM) read_credential(d, name, authentication);
-    if (type >= AUTHENTICATION_TLS) name = declare_format(&d->arena, "CN=%s", sasl_string(name));
+    if (type >= AUTHENTICATION_TLS) name = declare_format(&d->arena, "CN=%s", view_string(name));
     struct view principal = declare_add_principal(d, name);
     fields_note_gap(d, object, "spec", DECLARE_GAP_ACLS);
     fields_note_gap(d, spec, "authorization", DECLARE_GAP_ACLS);
@@ -132,7 +132,7 @@ static void read_secret(struct declaration *d, declare_field *object, const char
     declare_foreach (member, values->value->members) {
         struct view value = member->value->text;
         if (strcmp(section, "data") == 0 && !declare_is_placeholder(value))
-            value = declare_copy(&d->arena, sasl_unbase64(&d->arena, value));
+            value = declare_copy(&d->arena, view_unbase64(&d->arena, value));
         if (member->value->type == DECLARE_NULL || member->value->type > DECLARE_STRING ||
             fields_get(object, "sops") != NULL)
             value = VIEW_NULL;
@@ -144,9 +144,9 @@ static void read_secret(struct declaration *d, declare_field *object, const char
 static void check_api_version(struct declaration *d, declare_field *object)
 {
     struct view version = fields_text(d, fields_get(object, "apiVersion"));
-    if (!version.null && !sasl_skip(&version, "kafka.strimzi.io/"))
+    if (!version.null && !view_skip(&version, "kafka.strimzi.io/"))
         declare_fail(d, object->place, "\"%.100s\" is " DECLARE_FOREIGN_FORMAT,
-                     sasl_string(version));
+                     view_string(version));
 }
 
 /* A misspelled kind must not be skipped like the kinds of other tools. */
@@ -158,7 +158,7 @@ static bool is_kind(struct declaration *d,
     if (nearest_distance(kind, view_of_string(wanted)) > 1) return false;
     if (!view_is(kind, wanted))
         declare_fail(d, fields_get(object, "kind")->place,
-                     "unknown kind \"%s\"; did you mean \"%s\"?", sasl_string(kind), wanted);
+                     "unknown kind \"%s\"; did you mean \"%s\"?", view_string(kind), wanted);
     d->has_own_document = true;
     check_api_version(d, object);
     fields_check(d, object, DECLARE_WORDS("apiVersion", "kind", "metadata", "spec", "status"));
@@ -167,7 +167,7 @@ static bool is_kind(struct declaration *d,
         if (config_list_has(VIEW(SPEC_KEYS), member->key))
             declare_fail(d, member->place,
                          "\"%s\" does not belong below \"metadata\"; check the indentation",
-                         sasl_string(member->key));
+                         view_string(member->key));
     return true;
 }
 
@@ -189,10 +189,10 @@ static void note_foreign_kind(struct declaration *d, declare_field *object, stru
     static const char *const parts[] = {"Topic",  "User",      "ACL",        "Acl",
                                         "Schema", "Principal", "Rolebinding"};
     for (size_t i = 0; i < ARRAY_SIZE(parts); i++) {
-        if (!sasl_contains(kind, parts[i])) continue;
+        if (!view_contains(kind, parts[i])) continue;
         declare_warn(d, object->place,
                      "this %.100s is skipped, because it is " DECLARE_FOREIGN_FORMAT,
-                     sasl_string(kind));
+                     view_string(kind));
         if (d->first_foreign.source == NULL) d->first_foreign = object->place;
         return;
     }
@@ -203,7 +203,7 @@ bool declare_read_kubernetes(struct declaration *d, declare_field *object)
     struct view kind = fields_text(d, fields_require(d, object, "kind"));
     bool found = false;
     if (kind.null) return false;
-    if (!sasl_in_range(kind, '!', '~'))
+    if (!view_in_range(kind, '!', '~'))
         return declare_fail(d, object->place, "a \"kind\" must be one word of ASCII letters");
     if (is_kind(d, object, kind, "KafkaTopic")) {
         read_topic(d, object, fields_get(object, "spec"));

@@ -54,7 +54,7 @@ void *declare_find(const void *key,
 
 struct view declare_copy(struct arena *arena, struct view bytes)
 {
-    struct view copy = sasl_copy(arena, bytes);
+    struct view copy = view_copy(arena, bytes);
     if (arena->failed) declare_out_of_memory();
     return copy;
 }
@@ -84,7 +84,7 @@ struct view declare_format(struct arena *arena, const char *format, ...)
 const char *declare_place_text(struct arena *arena, struct declare_place place)
 {
     if (place.line == 0) return place.source;
-    return sasl_string(declare_format(arena, "%s:%u", place.source, place.line));
+    return view_string(declare_format(arena, "%s:%u", place.source, place.line));
 }
 
 PRINTF(2, 3) static void set_error(struct declaration *d, const char *format, ...)
@@ -116,7 +116,7 @@ void declare_warn(struct declaration *d, struct declare_place place, const char 
     va_start(arguments, format);
     message_format(text, format, arguments);
     va_end(arguments);
-    *DECLARE_ADD(&d->arena, d->warnings) = sasl_string(
+    *DECLARE_ADD(&d->arena, d->warnings) = view_string(
         declare_format(&d->arena, "%s: %s", declare_place_text(&d->arena, place), text));
 }
 
@@ -131,7 +131,7 @@ bool declare_has_suffix(struct view text, const char *suffix)
 {
     uint32_t size = view_of_string(suffix).size;
     return text.size >= size &&
-           sasl_is_ignoring_case(view_of(text.data + text.size - size, size), suffix);
+           view_is_ignoring_case(view_of(text.data + text.size - size, size), suffix);
 }
 
 bool declare_has_prefix(struct view text, struct view prefix)
@@ -150,9 +150,9 @@ bool declare_is_excluded(const struct declaration *d, struct view name)
 {
     char text[INT16_MAX + 1];
     if (d->exclusions.count == 0) return false;
-    (void)snprintf(text, sizeof(text), "%.*s", SASL_ARG(name));
+    (void)snprintf(text, sizeof(text), "%.*s", VIEW_ARG(name));
     declare_foreach (exclusion, d->exclusions)
-        if (fnmatch(sasl_string(exclusion->pattern), text, 0) == 0) return true;
+        if (fnmatch(view_string(exclusion->pattern), text, 0) == 0) return true;
     return false;
 }
 
@@ -182,7 +182,7 @@ static uint32_t variable_size(struct view text)
 bool declare_has_placeholder(struct view name)
 {
     for (size_t i = 0; i < ARRAY_SIZE(placeholders); i++)
-        if (sasl_contains(name, placeholders[i][0])) return true;
+        if (view_contains(name, placeholders[i][0])) return true;
     for (uint32_t at = 0; at < name.size; at++)
         if (variable_size(view_of(name.data + at, name.size - at)) > 0) return true;
     return false;
@@ -195,7 +195,7 @@ bool declare_is_placeholder(struct view password)
             declare_has_suffix(password, placeholders[i][1]))
             return true;
     return variable_size(password) == password.size &&
-           (sasl_contains(password, "_") || sasl_contains(password, "PASSWORD"));
+           (view_contains(password, "_") || view_contains(password, "PASSWORD"));
 }
 
 bool declare_lacks_name(struct view principal)
@@ -206,8 +206,8 @@ bool declare_lacks_name(struct view principal)
 
 bool declare_begins_with_old_break(struct view text)
 {
-    return sasl_skip(&text, "\xc2\x85") || sasl_skip(&text, "\xe2\x80\xa8") ||
-           sasl_skip(&text, "\xe2\x80\xa9");
+    return view_skip(&text, "\xc2\x85") || view_skip(&text, "\xe2\x80\xa8") ||
+           view_skip(&text, "\xe2\x80\xa9");
 }
 
 int declare_compare_names(const void *a, const void *b)
@@ -280,13 +280,13 @@ const char *declare_acl_removal(struct arena *arena, const struct declare_acl *a
     struct view host = VIEW("");
     if (acl->resource_type != ACL_CLUSTER)
         resource =
-            declare_format(arena, "'%s:%.*s'", sasl_string(resource), SASL_ARG(acl->resource));
-    if (!view_is(acl->host, "*")) host = declare_format(arena, " --host %.*s", SASL_ARG(acl->host));
-    return sasl_string(declare_format(
-        arena, "dohle acl remove '%.*s' %s %s%s%s%s", SASL_ARG(acl->principal),
-        sasl_string(declare_acl_word(arena, ACL_OPERATIONS, acl->operation)), sasl_string(resource),
+            declare_format(arena, "'%s:%.*s'", view_string(resource), VIEW_ARG(acl->resource));
+    if (!view_is(acl->host, "*")) host = declare_format(arena, " --host %.*s", VIEW_ARG(acl->host));
+    return view_string(declare_format(
+        arena, "dohle acl remove '%.*s' %s %s%s%s%s", VIEW_ARG(acl->principal),
+        view_string(declare_acl_word(arena, ACL_OPERATIONS, acl->operation)), view_string(resource),
         acl->pattern_type == ACL_PREFIXED ? " --prefixed" : "",
-        acl->permission == ACL_DENY ? " --deny" : "", sasl_string(host)));
+        acl->permission == ACL_DENY ? " --deny" : "", view_string(host)));
 }
 
 void declare_describe_resource(struct arena *arena,

@@ -4,8 +4,8 @@
 
 #include "declare/declaration.h"
 #include "gen/access_control_entry_record.h"
-#include "security/sasl/text.h"
 #include "text/out.h"
+#include "text/view_text.h"
 
 #define DECLARE_DEFAULT_ENTITY "<default>"
 

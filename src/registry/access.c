@@ -75,11 +75,10 @@ bool registry_authorize(struct registry_call *call, enum registry_right right, s
                           .audited = true};
     if (!check_all(call, &check)) return false;
     struct view topic = cluster ? VIEW("") : registry_name_topic(subject);
-    return check.allowed[0] ||
-           registry_fail(call, REGISTRY_E_DENIED,
-                         "User:%.*s is denied; this needs %s on the %s%.*s",
-                         REGISTRY_ARG(call->principal.name), operations[right].name,
-                         cluster ? "cluster" : "topic ", REGISTRY_ARG(topic));
+    return check.allowed[0] || registry_fail(call, REGISTRY_E_DENIED,
+                                             "User:%.*s is denied; this needs %s on the %s%.*s",
+                                             VIEW_ARG(call->principal.name), operations[right].name,
+                                             cluster ? "cluster" : "topic ", VIEW_ARG(topic));
 }
 
 bool registry_probe_cluster_right(struct registry_call *call, bool *out)

@@ -6,8 +6,8 @@
 #include <stdio.h>
 
 #include "base/decimal.h"
-#include "security/sasl/text.h"
 #include "sys/clock.h"
+#include "text/view_text.h"
 
 #define STALE_AFTER_MS 1500
 #define MESSAGE_BYTES  8192
@@ -79,7 +79,7 @@ struct view registry_parameter(const struct registry_call *call, const char *nam
 
 bool registry_flag(const struct registry_call *call, const char *name)
 {
-    return sasl_is_ignoring_case(registry_parameter(call, name), "true");
+    return view_is_ignoring_case(registry_parameter(call, name), "true");
 }
 
 /* A negative number leaves `*out` as it is. */
@@ -87,7 +87,7 @@ static bool count_parameter(struct registry_call *call, const char *name, int64_
 {
     struct view text = registry_parameter(call, name);
     if (text.size == 0) return true;
-    bool negative = sasl_skip(&text, "-");
+    bool negative = view_skip(&text, "-");
     int64_t number = decimal_parse(text, INT32_MAX);
     if (number < 0)
         return registry_fail(call, REGISTRY_E_BAD_REQUEST, "%s must be a 32-bit integer", name);
@@ -109,13 +109,13 @@ bool registry_page(struct registry_call *call, uint32_t count, struct registry_p
 bool registry_version_argument(struct registry_call *call, int32_t *out)
 {
     *out = REGISTRY_LATEST;
-    if (sasl_is_ignoring_case(call->argument, "latest") || view_is(call->argument, "-1"))
+    if (view_is_ignoring_case(call->argument, "latest") || view_is(call->argument, "-1"))
         return true;
     *out = (int32_t)decimal_parse(call->argument, INT32_MAX);
     return *out > 0 ||
            registry_fail(call, REGISTRY_E_INVALID_VERSION,
                          "The version '%.*s' is not valid; use a number from 1 up, or \"latest\"",
-                         REGISTRY_ARG(call->argument));
+                         VIEW_ARG(call->argument));
 }
 
 /* ---- the store ------------------------------------------------------------------------------- */
@@ -161,7 +161,7 @@ bool registry_sync(struct registry_call *call)
 {
     struct registry_decision result = run(call, NULL, false);
     return result.verdict == REGISTRY_DONE ||
-           registry_fail(call, result.error, "%.*s", REGISTRY_ARG(result.message));
+           registry_fail(call, result.error, "%.*s", VIEW_ARG(result.message));
 }
 
 enum registry_error registry_try_sync(struct registry_call *call)
@@ -180,7 +180,7 @@ bool registry_execute(struct registry_call *call,
     call->executed = true;
     if (out->verdict == REGISTRY_DONE) call->changed_version = out->version;
     return out->verdict == REGISTRY_DONE ||
-           registry_fail(call, out->error, "%.*s", REGISTRY_ARG(out->message));
+           registry_fail(call, out->error, "%.*s", VIEW_ARG(out->message));
 }
 
 bool registry_lock(struct registry_call *call)

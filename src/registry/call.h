@@ -8,6 +8,7 @@
 #include "broker/registry/store.h"
 #include "registry/server_inside.h"
 #include "sys/memory.h"
+#include "text/view_text.h"
 
 #define REGISTRY_BODY_BYTES      (4u * 1024u * 1024u)
 #define REGISTRY_SMALL_BYTES     (64u * 1024u) /* A larger body counts as bulk. */
@@ -15,9 +16,6 @@
 #define REGISTRY_PARAMETERS_MAX  64u
 #define REGISTRY_CALL_TIMEOUT_MS 20000
 #define REGISTRY_CALL_BYTES      (384u * 1024u * 1024u)
-
-/* The arguments of "%.*s". */
-#define REGISTRY_ARG(view) (int)(view).size, (view).size > 0 ? (const char *)(view).data : ""
 
 struct registry_call {
     struct registry_server *server;

@@ -3,7 +3,7 @@
 #include "core/config.h"
 #include "registry/candidate.h"
 #include "registry/metadata.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 /* Copies the newest live version below `*below`, and lowers that. `out->version` is 0 at the end.
  */
@@ -31,7 +31,7 @@ static void add_reason(struct registry_call *call,
 {
     if (out->count < SCHEMAS_REASONS_MAX)
         out->items[out->count++] =
-            sasl_format(&call->scratch, "{errorType:'%s', description:'%s'}", code, message);
+            view_format(&call->scratch, "{errorType:'%s', description:'%s'}", code, message);
 }
 
 static bool check_direction(struct registry_call *call,
@@ -64,20 +64,20 @@ static bool check_version(struct registry_call *call,
     bool going = true;
     if (schema == NULL)
         add_reason(call, out, "OLD_SCHEMA_INVALID",
-                   sasl_string(sasl_format(&call->scratch,
+                   view_string(view_format(&call->scratch,
                                            "The old version cannot be compared (%s). Delete it, or "
                                            "set the compatibility level to NONE",
                                            problem.error.message)));
-    if (schema != NULL && !sasl_contains(level, "FORWARD"))
+    if (schema != NULL && !view_contains(level, "FORWARD"))
         going = check_direction(call, &change, out);
     change.direction = SCHEMAS_FORWARD;
-    if (schema != NULL && going && !sasl_contains(level, "BACKWARD"))
+    if (schema != NULL && going && !view_contains(level, "BACKWARD"))
         going = check_direction(call, &change, out);
     schemas_free(schema);
     if (out->count == 0) return going;
-    out->items[out->count++] = sasl_format(&call->scratch, "{oldSchemaVersion: %d}", old->version);
+    out->items[out->count++] = view_format(&call->scratch, "{oldSchemaVersion: %d}", old->version);
     out->items[out->count++] =
-        sasl_format(&call->scratch, "{compatibility: '%.*s'}", SASL_ARG(level));
+        view_format(&call->scratch, "{compatibility: '%.*s'}", VIEW_ARG(level));
     return going;
 }
 
@@ -115,16 +115,16 @@ static bool check_reserved(struct registry_call *call,
         if (!view_sort_contains(now.items, now.count, before.items[i]))
             add_reason(
                 call, out, "RESERVED_FIELD_REMOVED",
-                sasl_string(sasl_format(&call->scratch,
+                view_string(view_format(&call->scratch,
                                         "The reserved field %.*s was removed; keep it in the "
                                         "metadata property confluent:reserved",
-                                        SASL_ARG(before.items[i]))));
+                                        VIEW_ARG(before.items[i]))));
     struct view used = schemas_find_field(candidate->schema, now.items, now.count);
     if (!used.null)
         add_reason(
             call, out, "FIELD_CONFLICTS_WITH_RESERVED_FIELD",
-            sasl_string(sasl_format(&call->scratch, "The field %.*s has a reserved name; rename it",
-                                    SASL_ARG(used))));
+            view_string(view_format(&call->scratch, "The field %.*s has a reserved name; rename it",
+                                    VIEW_ARG(used))));
     return !call->scratch.failed || registry_fail_memory(call);
 }
 
@@ -138,7 +138,7 @@ bool registry_check(struct registry_call *call,
                             ? VIEW_NULL
                             : registry_metadata_get(
                                   &call->scratch, candidate->entry.content.metadata, config->group);
-    bool transitive = version == 0 && sasl_contains(config->level, "TRANSITIVE");
+    bool transitive = version == 0 && view_contains(config->level, "TRANSITIVE");
     int64_t below = version == 0 ? INT64_MAX : (int64_t)version + 1;
     bool going = true;
     struct arena arena;

@@ -2,7 +2,7 @@
 #include "registry/entry.h"
 
 #include "core/join.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 struct registry_entry registry_entry_of(const struct registry_version *version)
 {
@@ -75,7 +75,7 @@ bool registry_fail_missing(struct registry_call *call, int32_t version, bool del
     if (subject == NULL || subject->newest == NULL ||
         (!deleted && registry_find_version(subject, REGISTRY_LATEST) == NULL))
         return registry_fail(call, REGISTRY_E_NO_SUBJECT, "Subject '%.*s' not found.",
-                             REGISTRY_ARG(call->subject));
+                             VIEW_ARG(call->subject));
     if (version == 0) return registry_fail(call, REGISTRY_E_NO_SCHEMA, "Schema not found");
     return registry_fail(call, REGISTRY_E_NO_VERSION, "Version %d not found.", version);
 }
@@ -172,14 +172,14 @@ bool registry_entry_format(struct registry_call *call, struct registry_entry *en
     struct view format = registry_parameter(call, "format");
     bool protobuf = view_is(entry->content.type, "PROTOBUF");
     bool resolved =
-        view_is(entry->content.type, "AVRO") && sasl_is_ignoring_case(format, "resolved");
-    if (protobuf && sasl_is_ignoring_case(format, "ignore_extensions"))
+        view_is(entry->content.type, "AVRO") && view_is_ignoring_case(format, "resolved");
+    if (protobuf && view_is_ignoring_case(format, "ignore_extensions"))
         return registry_fail(call, REGISTRY_E_NOT_PERMITTED,
                              "Dohle does not support format=ignore_extensions");
-    if (sasl_is_ignoring_case(registry_parameter(call, "referenceFormat"), "qualified") &&
+    if (view_is_ignoring_case(registry_parameter(call, "referenceFormat"), "qualified") &&
         !qualify_references(call, entry))
         return false;
-    if (!resolved && !(protobuf && sasl_is_ignoring_case(format, "serialized"))) return true;
+    if (!resolved && !(protobuf && view_is_ignoring_case(format, "serialized"))) return true;
     struct schemas_schema *schema = NULL;
     struct registry_problem problem;
     if (!registry_entry_parse(call, entry, SCHEMAS_EXISTING, &schema, &problem)) return false;

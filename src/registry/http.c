@@ -6,9 +6,9 @@
 
 #include "core/config.h"
 #include "registry/call.h"
-#include "security/sasl/text.h"
 #include "sys/clock.h"
 #include "text/http_target.h"
+#include "text/view_text.h"
 
 #define BULK_BYTES  (256u * 1024u * 1024u)
 #define HEAD_BYTES  (64u * 1024u)
@@ -42,10 +42,10 @@ static bool is_local_host(struct view host)
 {
     char text[INET_ADDRSTRLEN] = "";
     struct in_addr address;
-    if (host.null || sasl_skip(&host, "[")) return true;
-    struct view name = sasl_until(&host, ':');
+    if (host.null || view_skip(&host, "[")) return true;
+    struct view name = view_until(&host, ':');
     if (name.size < sizeof(text)) memcpy(text, name.data, name.size);
-    return sasl_is_ignoring_case(name, "localhost") || inet_pton(AF_INET, text, &address) == 1;
+    return view_is_ignoring_case(name, "localhost") || inet_pton(AF_INET, text, &address) == 1;
 }
 
 static bool is_json(struct view type)
@@ -54,10 +54,10 @@ static bool is_json(struct view type)
                                            "application/vnd.schemaregistry+json",
                                            "application/json", "application/octet-stream"};
     if (type.size == 0) return true;
-    type = sasl_until(&type, ';');
-    type = sasl_until(&type, ' ');
+    type = view_until(&type, ';');
+    type = view_until(&type, ' ');
     for (size_t i = 0; i < ARRAY_SIZE(accepted); i++)
-        if (sasl_is_ignoring_case(type, accepted[i])) return true;
+        if (view_is_ignoring_case(type, accepted[i])) return true;
     return false;
 }
 
@@ -66,7 +66,7 @@ static bool is_allowed_origin(const struct registry_server *server, const char *
     struct view rest = config_list(server->origins);
     struct view allowed;
     while (config_list_next(&rest, &allowed))
-        if (view_is(allowed, "*") || sasl_is_ignoring_case(allowed, origin)) return true;
+        if (view_is(allowed, "*") || view_is_ignoring_case(allowed, origin)) return true;
     return false;
 }
 
@@ -290,20 +290,20 @@ int registry_server_call(struct registry_server *server,
     call.own = true;
     call.principal = (struct principal){
         .type = VIEW("Node"),
-        .name = sasl_format(arena, "%d", server->process->peers[0]->options.node_id),
+        .name = view_format(arena, "%d", server->process->peers[0]->options.node_id),
         .host = "local"};
     struct view query = view_of_string(target);
-    struct view path = sasl_copy(arena, sasl_until(&query, '?'));
+    struct view path = view_copy(arena, view_until(&query, '?'));
     while (query.size > 0) {
-        struct view value = sasl_until(&query, '&');
-        struct view name = sasl_copy(arena, sasl_until(&value, '='));
-        (void)add_parameter(&call, MHD_GET_ARGUMENT_KIND, sasl_string(name),
-                            sasl_string(sasl_copy(arena, value)));
+        struct view value = view_until(&query, '&');
+        struct view name = view_copy(arena, view_until(&value, '='));
+        (void)add_parameter(&call, MHD_GET_ARGUMENT_KIND, view_string(name),
+                            view_string(view_copy(arena, value)));
     }
     if (body.size > 0) receive(&call, (const char *)body.data, body.size);
     if (arena->failed) (void)registry_fail_memory(&call);
-    if (call.status == MHD_HTTP_OK) registry_route(&call, sasl_string(path));
-    *response = sasl_copy(arena, out_so_far(&call.response));
+    if (call.status == MHD_HTTP_OK) registry_route(&call, view_string(path));
+    *response = view_copy(arena, out_so_far(&call.response));
     end_call(&call);
     return call.status;
 }

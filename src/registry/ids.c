@@ -13,7 +13,7 @@
 static bool not_found(struct registry_call *call)
 {
     return registry_fail(call, REGISTRY_E_NO_SCHEMA, "Schema %.*s not found",
-                         REGISTRY_ARG(call->argument));
+                         VIEW_ARG(call->argument));
 }
 
 static const struct registry_version *version_with_id(const struct registry_subject *subject,
@@ -126,7 +126,7 @@ static bool keep_referred(struct registry_call *call, struct holders *holders)
            registry_fail(call, REGISTRY_E_DENIED,
                          "User:%.*s is denied; this needs Describe on the topic of a subject that "
                          "has this schema",
-                         REGISTRY_ARG(call->principal.name));
+                         VIEW_ARG(call->principal.name));
 }
 
 /* The versions that the call may read, sorted. Unlocks the image. */

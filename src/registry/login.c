@@ -10,8 +10,8 @@
 #include "core/acl/acl_groups.h"
 #include "registry/call.h"
 #include "security/sasl/crypto.h"
-#include "security/sasl/text.h"
 #include "sys/clock.h"
+#include "text/view_text.h"
 
 struct login {
     struct registry_task task;
@@ -55,11 +55,11 @@ static bool bearer_is_valid(struct login *login, struct view token)
 {
     struct sasl_exchange *exchange = &login->exchange;
     exchange->reason = "OAUTHBEARER is not in sasl.enabled.mechanisms, or the token is malformed";
-    if (!exchange->profile->enabled[SASL_OAUTHBEARER] || !sasl_in_range(token, '+', '~'))
+    if (!exchange->profile->enabled[SASL_OAUTHBEARER] || !view_in_range(token, '+', '~'))
         return false;
     return step_succeeds(
                login, SASL_OAUTHBEARER,
-               sasl_format(&exchange->arena, "n,,\001auth=Bearer %.*s\001\001", SASL_ARG(token))) &&
+               view_format(&exchange->arena, "n,,\001auth=Bearer %.*s\001\001", VIEW_ARG(token))) &&
            (exchange->expiry_wall_ms == 0 || exchange->expiry_wall_ms > exchange->wall_ms) &&
            name_is_admitted(login);
 }
@@ -132,16 +132,16 @@ static bool basic_is_valid(struct login *login, struct view encoded)
 {
     struct sasl_exchange *exchange = &login->exchange;
     const bool *enabled = exchange->profile->enabled;
-    struct view pair = sasl_unbase64(&exchange->arena, encoded);
+    struct view pair = view_unbase64(&exchange->arena, encoded);
     exchange->reason = "malformed Basic credentials";
     if (pair.size == 0 || memchr(pair.data, 0, pair.size) != NULL) return false;
-    login->user = sasl_until(&pair, ':');
+    login->user = view_until(&pair, ':');
     login->password = pair;
     if (login->user.size == 0 || login->password.size == 0) return false;
     if (enabled[SASL_PLAIN] &&
         step_succeeds(login, SASL_PLAIN,
-                      sasl_format(&exchange->arena, "%c%.*s%c%.*s", '\0', SASL_ARG(login->user),
-                                  '\0', SASL_ARG(login->password))))
+                      view_format(&exchange->arena, "%c%.*s%c%.*s", '\0', VIEW_ARG(login->user),
+                                  '\0', VIEW_ARG(login->password))))
         return true;
     exchange->reason = "wrong user or password";
     return (enabled[SASL_SCRAM_SHA_256] || enabled[SASL_SCRAM_SHA_512]) &&
@@ -158,11 +158,11 @@ static bool authenticate(struct registry_call *call,
         .exchange = {.profile = profile, .wall_ms = clock_wall_ms(), .reason = "unknown scheme"}
     };
     struct sasl_exchange *exchange = &login.exchange;
-    struct view scheme = sasl_until(&authorization, ' ');
+    struct view scheme = view_until(&authorization, ' ');
     arena_init(&exchange->arena, &call->memory.mem, 0);
     bool valid =
-        (sasl_is_ignoring_case(scheme, "Basic") && basic_is_valid(&login, authorization)) ||
-        (sasl_is_ignoring_case(scheme, "Bearer") && bearer_is_valid(&login, authorization));
+        (view_is_ignoring_case(scheme, "Basic") && basic_is_valid(&login, authorization)) ||
+        (view_is_ignoring_case(scheme, "Bearer") && bearer_is_valid(&login, authorization));
     call->principal.name = arena_copy(&call->request, exchange->user);
     call->principal.groups = arena_copy(&call->request, exchange->groups);
     bool unavailable = login.unavailable || exchange->arena.failed || call->request.failed;

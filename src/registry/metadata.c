@@ -2,13 +2,13 @@
 #include "registry/metadata.h"
 
 #include "broker/registry/record_json.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 /* NULL: the arena has failed. */
 static struct json_object *parse(struct arena *arena, struct view metadata)
 {
-    struct view text = sasl_copy(arena, metadata.size > 0 ? metadata : VIEW("{}"));
-    struct json_object *root = arena->failed ? NULL : json_tokener_parse(sasl_string(text));
+    struct view text = view_copy(arena, metadata.size > 0 ? metadata : VIEW("{}"));
+    struct json_object *root = arena->failed ? NULL : json_tokener_parse(view_string(text));
     if (root == NULL) arena->failed = true;
     return root;
 }
@@ -26,7 +26,7 @@ struct view registry_metadata_get(struct arena *arena, struct view metadata, str
     if (metadata.size == 0) return VIEW_NULL;
     struct json_object *root = parse(arena, metadata);
     struct view value = record_json_string(json_object_object_get(root, "properties"),
-                                           sasl_string(sasl_copy(arena, name)), arena);
+                                           view_string(view_copy(arena, name)), arena);
     json_object_put(root);
     return value;
 }
@@ -40,7 +40,7 @@ bool registry_metadata_has(struct arena *arena,
     struct json_object *stored = json_object_object_get(root, "properties");
     bool all = true;
     for (uint32_t i = 0; all && i < count; i++) {
-        const char *name = sasl_string(sasl_copy(arena, properties[i].name));
+        const char *name = view_string(view_copy(arena, properties[i].name));
         all = view_equal(record_json_string(stored, name, arena), properties[i].value);
     }
     json_object_put(root);

@@ -207,7 +207,7 @@ static bool is_permitted(struct registry_call *call, const struct registry_candi
     struct view refusal = registry_mode_refusal(candidate->mode, with_id);
     if (!refusal.null)
         return registry_fail(call, REGISTRY_E_NOT_PERMITTED, "Subject '%.*s%.*s",
-                             REGISTRY_ARG(call->subject), REGISTRY_ARG(refusal));
+                             VIEW_ARG(call->subject), VIEW_ARG(refusal));
     if (with_id) return registry_authorize(call, RIGHT_CONFIGURE, VIEW(""));
     if (candidate->config.unsupported != NULL)
         return registry_fail(
@@ -217,7 +217,7 @@ static bool is_permitted(struct registry_call *call, const struct registry_candi
     return deleted == NULL ||
            registry_fail(call, REGISTRY_E_INVALID_SCHEMA,
                          "Invalid schema: the referenced version %d of subject '%.*s' is deleted",
-                         deleted->version, REGISTRY_ARG(deleted->subject));
+                         deleted->version, VIEW_ARG(deleted->subject));
 }
 
 /* The parser looks only at the first reference of each name. */
@@ -229,7 +229,7 @@ static bool references_exist(struct registry_call *call, const struct registry_c
             return registry_fail(
                 call, REGISTRY_E_INVALID_SCHEMA,
                 "Invalid schema: the referenced version %d of subject '%.*s' does not exist",
-                content->references[i].version, REGISTRY_ARG(content->references[i].subject));
+                content->references[i].version, VIEW_ARG(content->references[i].subject));
     return true;
 }
 
@@ -244,7 +244,7 @@ static bool is_compatible(struct registry_call *call, const struct registry_cand
            registry_fail(call, REGISTRY_E_INCOMPATIBLE,
                          "Schema being registered is incompatible with an earlier schema for "
                          "subject \"%.*s\", details: [%.*s]",
-                         REGISTRY_ARG(call->subject), REGISTRY_ARG(details));
+                         VIEW_ARG(call->subject), VIEW_ARG(details));
 }
 
 static bool add_version(struct registry_call *call, struct registry_candidate *candidate)

@@ -5,8 +5,8 @@
 #include "core/join.h"
 #include "registry/call.h"
 #include "registry/settings.h"
-#include "security/sasl/text.h"
 #include "sys/clock.h"
+#include "text/view_text.h"
 
 #define SEGMENTS_MAX  8u
 #define ELEMENTS_MAX  20000u /* In a body, outside its strings. */
@@ -179,9 +179,9 @@ bool registry_qualify(struct registry_call *call, struct view given, struct view
 /* "lab", ".lab" and ":.lab:" are the same context. */
 static struct view context_of(struct registry_call *call, struct view given)
 {
-    (void)sasl_skip(&given, ":");
-    (void)sasl_skip(&given, ".");
-    return JOIN(&call->request, VIEW("."), sasl_until(&given, ':'));
+    (void)view_skip(&given, ":");
+    (void)view_skip(&given, ".");
+    return JOIN(&call->request, VIEW("."), view_until(&given, ':'));
 }
 
 struct path {
@@ -194,7 +194,7 @@ struct path {
 static bool split(struct registry_call *call, const char *text, struct path *path)
 {
     for (struct view rest = view_of_string(text); !rest.null;) {
-        struct view segment = sasl_until(&rest, '/');
+        struct view segment = view_until(&rest, '/');
         if (segment.size == 0 && (rest.null || path->count == 0)) continue;
         if (path->count == SEGMENTS_MAX) return false;
         path->segments[path->count++] = registry_unescape(call, segment);
@@ -213,7 +213,7 @@ static bool matches(struct registry_call *call, const char *pattern, struct path
     path->subject = call->argument = VIEW_NULL;
     for (uint32_t i = path->first; i < path->count; i++) {
         if (rest.null || path->segments[i].size == 0) return false;
-        struct view part = sasl_until(&rest, '/');
+        struct view part = view_until(&rest, '/');
         if (view_is(part, "S"))
             path->subject = path->segments[i];
         else if (view_is(part, "A"))

@@ -4,7 +4,7 @@
 
 #include <ctype.h>
 
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define LEVEL       REGISTRY_LEVEL
 #define VALUE_BYTES (64u * 1024u)
@@ -105,7 +105,7 @@ bool registry_get_config(struct registry_call *call)
     if (!inherits(call) && (scopes[0] == NULL || scopes[0]->members == NULL))
         return registry_fail(call, REGISTRY_E_NO_CONFIG,
                              "Subject '%.*s' does not have subject-level compatibility configured",
-                             REGISTRY_ARG(call->subject));
+                             VIEW_ARG(call->subject));
     const struct registry_settings *config = registry_config_in_scope(call->image, call->subject);
     JSON_PUT(&call->json, JSON_OBJECT(NULL), JSON_RAW(LEVEL, level_of(call, config)));
     for (uint32_t i = 0; config != NULL && i < config->member_count; i++) {
@@ -150,9 +150,9 @@ static const struct setting {
 static struct view choose(struct registry_call *call, const char *choices, struct view given)
 {
     for (struct view rest = view_of_string(choices); !rest.null;) {
-        struct view choice = sasl_until(&rest, ' ');
-        if (sasl_is_ignoring_case(given, sasl_string(sasl_copy(&call->scratch, choice))))
-            return sasl_format(&call->scratch, "\"%.*s\"", SASL_ARG(choice));
+        struct view choice = view_until(&rest, ' ');
+        if (view_is_ignoring_case(given, view_string(view_copy(&call->scratch, choice))))
+            return view_format(&call->scratch, "\"%.*s\"", VIEW_ARG(choice));
     }
     return VIEW_NULL;
 }
@@ -265,7 +265,7 @@ bool registry_get_mode(struct registry_call *call)
     if (!inherits(call) && (scopes[0] == NULL || scopes[0]->mode == REGISTRY_MODE_UNSET))
         return registry_fail(call, REGISTRY_E_NO_MODE,
                              "Subject '%.*s' does not have subject-level mode configured",
-                             REGISTRY_ARG(call->subject));
+                             VIEW_ARG(call->subject));
     JSON_ELEMENT(&call->json, JSON_TEXT("mode", record_json_mode_name(registry_mode_in_scope(
                                                     call->image, call->subject))));
     return true;

@@ -4,7 +4,7 @@
 #include "registry/entry.h"
 #include "registry/metadata.h"
 #include "registry/settings.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 /* ---- lists of subjects ----------------------------------------------------------------------- */
 
@@ -92,7 +92,7 @@ bool registry_list_subjects(struct registry_call *call)
 bool registry_list_contexts(struct registry_call *call)
 {
     struct view prefix = registry_parameter(call, "contextPrefix");
-    const char *start = prefix.null ? "" : sasl_string(sasl_copy(&call->scratch, prefix));
+    const char *start = prefix.null ? "" : view_string(view_copy(&call->scratch, prefix));
     if (!registry_lock(call)) return false;
     const struct map *contexts = &call->image->contexts;
     struct names names = {arena_take(&call->scratch, (contexts->count + 1) * sizeof(struct view)),
@@ -103,7 +103,7 @@ bool registry_list_contexts(struct registry_call *call)
     map_foreach (node, contexts) {
         struct view name = node->key;
         if (container_of(node, struct registry_context, by_name)->listed &&
-            !view_equal(name, REGISTRY_DEFAULT_CONTEXT) && sasl_skip(&name, start))
+            !view_equal(name, REGISTRY_DEFAULT_CONTEXT) && view_skip(&name, start))
             names.items[names.count++] = node->key;
     }
     view_sort(names.items, names.count);

@@ -8,7 +8,7 @@
 #include "broker/registry/record_json.h"
 #include "registry/entry.h"
 #include "registry/settings.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 struct takeover {
     const struct node *node;
@@ -95,7 +95,7 @@ static void check_subject(const struct takeover *t, const struct registry_subjec
         report(t, name, "its mode is FORWARD", "set another with `dohle schema mode`");
     } else if (check_version(t, latest, validates ? SCHEMAS_NEW : SCHEMAS_EXISTING,
                              "register a corrected version in the old registry first") &&
-               sasl_contains(level, "TRANSITIVE")) {
+               view_contains(level, "TRANSITIVE")) {
         for (const struct registry_version *at = latest->older; at != NULL; at = at->older)
             if (!at->deleted &&
                 !check_version(t, at, SCHEMAS_EXISTING,
@@ -108,8 +108,7 @@ void registry_takeover_check(const struct node *node, const char *log_directory)
 {
     struct takeover t = {.node = node, .tokener = json_tokener_new()};
     struct view topic = broker_setting(node, VIEW("dohle.registry.topic"));
-    (void)snprintf(t.partition, sizeof(t.partition), "%s/%.*s-0", log_directory,
-                   REGISTRY_ARG(topic));
+    (void)snprintf(t.partition, sizeof(t.partition), "%s/%.*s-0", log_directory, VIEW_ARG(topic));
     registry_image_init(&t.image, node->mem, io_random(node->io, IO_RANDOM_HASH));
     arena_init(&t.scratch, node->mem, 0);
     int result =

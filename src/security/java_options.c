@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "security/sasl/text.h"
 #include "sys/file.h"
+#include "text/view_text.h"
 
 #define ARGUMENT_FILE_MAX_BYTES (1024u * 1024u)
 
@@ -24,7 +24,7 @@ static void skip_blanks(struct view *rest, enum syntax syntax)
 {
     while (rest->size > 0) {
         if (syntax == SYNTAX_FILE && rest->data[0] == '#')
-            (void)sasl_until(rest, '\n');
+            (void)view_until(rest, '\n');
         else if (rest->data[0] <= ' ')
             *rest = view_of(rest->data + 1, rest->size - 1);
         else
@@ -55,21 +55,21 @@ static void add_option(struct collector *collector, struct view word, const char
 {
     struct java_option *option = arena_get(collector->arena, sizeof(*option));
     if (option == NULL) return;
-    *option = (struct java_option){collector->options, sasl_copy(collector->arena, word), source};
+    *option = (struct java_option){collector->options, view_copy(collector->arena, word), source};
     collector->options = option;
 }
 
 static void add_argument(struct collector *collector, struct view word, const char *source)
 {
-    struct view path = sasl_copy(collector->arena, word), text;
-    if (!(sasl_skip(&path, "@") || sasl_skip(&path, "-XX:VMOptionsFile=")) ||
-        file_read_all(sasl_string(path), ARGUMENT_FILE_MAX_BYTES, collector->arena, &text) != 0) {
+    struct view path = view_copy(collector->arena, word), text;
+    if (!(view_skip(&path, "@") || view_skip(&path, "-XX:VMOptionsFile=")) ||
+        file_read_all(view_string(path), ARGUMENT_FILE_MAX_BYTES, collector->arena, &text) != 0) {
         add_option(collector, word, source);
         return;
     }
     uint8_t *room = arena_get(collector->arena, (size_t)text.size + 1);
     while (room != NULL && !(word = next_word(&text, SYNTAX_FILE, room)).null)
-        add_option(collector, word, sasl_string(path));
+        add_option(collector, word, view_string(path));
 }
 
 static void add_words(struct collector *collector,
@@ -102,8 +102,8 @@ const struct java_option *java_options_from_environment(struct arena *arena)
 static void add_variable(struct collector *collector, struct view environment, const char *name)
 {
     while (environment.size > 0) {
-        struct view entry = sasl_until(&environment, '\0');
-        if (sasl_skip(&entry, name) && sasl_skip(&entry, "="))
+        struct view entry = view_until(&environment, '\0');
+        if (view_skip(&entry, name) && view_skip(&entry, "="))
             add_words(collector, entry, SYNTAX_JVM, name);
     }
 }
@@ -116,7 +116,7 @@ const struct java_option *java_options_from_process(struct arena *arena,
     add_variable(&collector, environment, "JAVA_TOOL_OPTIONS");
     add_variable(&collector, environment, "JDK_JAVA_OPTIONS");
     while (command_line.size > 0)
-        add_argument(&collector, sasl_until(&command_line, '\0'), "its command line");
+        add_argument(&collector, view_until(&command_line, '\0'), "its command line");
     add_variable(&collector, environment, "_JAVA_OPTIONS");
     return collector.options;
 }
@@ -124,8 +124,8 @@ const struct java_option *java_options_from_process(struct arena *arena,
 bool java_options_split(const struct java_option *option, struct view *name, struct view *value)
 {
     *value = option->text;
-    if (!sasl_skip(value, "-D")) return false;
-    *name = sasl_until(value, '=');
+    if (!view_skip(value, "-D")) return false;
+    *name = view_until(value, '=');
     if (value->null) *value = VIEW("");
     return true;
 }
@@ -145,7 +145,7 @@ struct view java_options_property(struct arena *arena, const char *name)
     const struct java_option *option =
         java_options_find(java_options_from_environment(&scratch), view_of_string(name));
     if (option != NULL && java_options_split(option, &found, &value))
-        value = sasl_copy(arena, value);
+        value = view_copy(arena, value);
     if (scratch.failed) arena->failed = true;
     arena_free(&scratch);
     return value;
@@ -154,5 +154,5 @@ struct view java_options_property(struct arena *arena, const char *name)
 void java_options_export(struct arena *arena)
 {
     struct view path = java_options_property(arena, "java.security.krb5.conf");
-    if (path.size > 0 && setenv("KRB5_CONFIG", sasl_string(path), 1) != 0) arena->failed = true;
+    if (path.size > 0 && setenv("KRB5_CONFIG", view_string(path), 1) != 0) arena->failed = true;
 }

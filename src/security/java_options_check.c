@@ -2,9 +2,9 @@
  *
  * An unknown property in a security namespace counts as unsupported. */
 #include "security/java_options.h"
-#include "security/sasl/text.h"
 #include "sys/file.h"
 #include "sys/properties.h"
+#include "text/view_text.h"
 
 #define SECURITY_FILE           "java.security.properties"
 #define SECURITY_FILE_MAX_BYTES (1024u * 1024u)
@@ -84,7 +84,7 @@ static const struct rule rules[] = {
 
 static bool starts_with(struct view text, const char *prefix)
 {
-    return sasl_skip(&text, prefix);
+    return view_skip(&text, prefix);
 }
 
 static const struct rule *rule_of(struct view name)
@@ -105,10 +105,10 @@ static void check_security_file(struct arena *arena,
     struct view text;
     uint32_t line = 0;
     char shown[256], name[128];
-    (void)sasl_skip(&path, "=");
-    (void)sasl_skip(&path, "file:");
+    (void)view_skip(&path, "=");
+    (void)view_skip(&path, "file:");
     (void)say_bytes(path, shown, sizeof(shown));
-    int error = file_read_all(sasl_string(path), SECURITY_FILE_MAX_BYTES, arena, &text);
+    int error = file_read_all(view_string(path), SECURITY_FILE_MAX_BYTES, arena, &text);
     if (error != 0 || properties_parse(&file, text, arena, &line) != PROPERTIES_OK) {
         say(say_to, level, SAY_IN_CONFIG, SECURITY_FILE ": cannot read %s: %s", shown,
             error != 0 ? say_errno(error) : "invalid properties syntax");
@@ -135,7 +135,7 @@ void java_options_check(struct arena *arena, const struct say *say_to, enum say_
                 say_bytes(value, shown, sizeof(shown)));
         else if (starts_with(value, "-javaagent:"))
             say(say_to, SAY_WARN, SAY_IN_CONFIG, "%s: %s is ignored: Java agents are not loaded",
-                option->source, say_bytes(sasl_until(&value, '='), shown, sizeof(shown)));
+                option->source, say_bytes(view_until(&value, '='), shown, sizeof(shown)));
         if (!java_options_split(option, &name, &value) || java_options_find(all, name) != option)
             continue;
         const struct rule *rule = rule_of(name);

@@ -7,10 +7,10 @@
 
 #include "security/java_options.h"
 #include "security/rewrite.h"
-#include "security/sasl/text.h"
 #include "sys/file.h"
 #include "sys/say.h"
 #include "text/out.h"
+#include "text/view_text.h"
 
 #define PACKAGE        "org.apache.kafka.common.config.provider."
 #define ALLOWED        "org.apache.kafka.automatic.config.providers"
@@ -32,12 +32,12 @@ struct variable {
     struct view value;
 };
 
-#define MESSAGE(v, ...) sasl_string(sasl_format((v)->arena, __VA_ARGS__))
+#define MESSAGE(v, ...) view_string(view_format((v)->arena, __VA_ARGS__))
 
 static struct view setting(const struct variable *v, const char *suffix)
 {
-    struct view value = v->lookup(v->context, sasl_format(v->arena, "config.providers.%.*s.%s",
-                                                          SASL_ARG(v->provider), suffix));
+    struct view value = v->lookup(v->context, view_format(v->arena, "config.providers.%.*s.%s",
+                                                          VIEW_ARG(v->provider), suffix));
     return value.null ? value : config_trim(value);
 }
 
@@ -49,8 +49,8 @@ static bool path_allowed(const struct variable *v, const char *real)
     while (config_list_next(&rest, &item)) {
         char root[PATH_MAX];
         struct view below = view_of_string(real);
-        if (realpath(sasl_string(sasl_copy(v->arena, item)), root) != NULL &&
-            sasl_skip(&below, root) && (below.size == 0 || below.data[0] == '/' || root[1] == '\0'))
+        if (realpath(view_string(view_copy(v->arena, item)), root) != NULL &&
+            view_skip(&below, root) && (below.size == 0 || below.data[0] == '/' || root[1] == '\0'))
             return true;
     }
     return false;
@@ -68,21 +68,21 @@ static const char *read_file(struct variable *v, const char *path)
     if (error == 0) error = file_read_all(real, FILE_MAX_BYTES, v->arena, &v->value);
     if (error != 0) return MESSAGE(v, "cannot read %s: %s", path, say_errno(error));
     v->read_bytes += v->value.size;
-    return v->value.size == 0 || sasl_in_range(v->value, 1, 0xff)
+    return v->value.size == 0 || view_in_range(v->value, 1, 0xff)
                ? NULL
                : MESSAGE(v, "%s has a NUL byte; use UTF-8, not UTF-16", path);
 }
 
 static const char *from_file(struct variable *v)
 {
-    const char *path = sasl_string(v->path), *error = read_file(v, path);
+    const char *path = view_string(v->path), *error = read_file(v, path);
     if (error != NULL) return error;
     struct properties file = {0};
     uint32_t line = 0;
     if (properties_parse(&file, v->value, v->arena, &line) != PROPERTIES_OK)
         return MESSAGE(v, "%s:%u: invalid properties syntax", path, line);
     const struct property *property = properties_find(&file, v->key);
-    if (property == NULL) return MESSAGE(v, "%s has no property %s", path, sasl_string(v->key));
+    if (property == NULL) return MESSAGE(v, "%s has no property %s", path, view_string(v->key));
     v->value = property->value;
     v->after_mark |= property->after_mark;
     return NULL;
@@ -90,9 +90,9 @@ static const char *from_file(struct variable *v)
 
 static const char *from_directory(struct variable *v)
 {
-    if (v->path.size == 0 || sasl_contains(v->key, "/"))
+    if (v->path.size == 0 || view_contains(v->key, "/"))
         return "expected ${PROVIDER:DIRECTORY:FILE}";
-    return read_file(v, MESSAGE(v, "%s/%s", sasl_string(v->path), sasl_string(v->key)));
+    return read_file(v, MESSAGE(v, "%s/%s", view_string(v->path), view_string(v->key)));
 }
 
 static const char *from_environment(struct variable *v)
@@ -107,10 +107,10 @@ static const char *from_environment(struct variable *v)
         (void)rewrite_free(allowlist);
         if (!allowed)
             return MESSAGE(v, "%s does not match the provider's allowlist.pattern",
-                           sasl_string(v->key));
+                           view_string(v->key));
     }
-    v->value = view_of_string(getenv(sasl_string(v->key)));
-    return v->value.null ? MESSAGE(v, "the environment variable %s is not set", sasl_string(v->key))
+    v->value = view_of_string(getenv(view_string(v->key)));
+    return v->value.null ? MESSAGE(v, "the environment variable %s is not set", view_string(v->key))
                          : NULL;
 }
 
@@ -121,14 +121,14 @@ static const char *validate_dynamic(const struct variable *v, struct view class)
                                 : "param.allowed.paths";
     if (v->count >= DYNAMIC_VARIABLES_MAX || v->read_bytes >= DYNAMIC_READ_MAX_BYTES)
         return "a dynamic config can have at most 256 variables, which read at most 4 MiB";
-    if (!sasl_in_range(sasl_format(v->arena, "%.*s:%.*s", SASL_ARG(v->path), SASL_ARG(v->key)), ' ',
+    if (!view_in_range(view_format(v->arena, "%.*s:%.*s", VIEW_ARG(v->path), VIEW_ARG(v->key)), ' ',
                        0xff))
         return "a variable has a control character";
     if (setting(v, allowlist).size > 0) return NULL;
     return MESSAGE(
         v,
         "config provider variables in dynamic configs need config.providers.%.*s.%s in the configuration file",
-        SASL_ARG(v->provider), allowlist);
+        VIEW_ARG(v->provider), allowlist);
 }
 
 static const char *resolve(struct variable *v)
@@ -146,20 +146,20 @@ static const char *resolve(struct variable *v)
         v,
         "config.providers.%.*s.class must be " PACKAGE
         "FileConfigProvider, DirectoryConfigProvider or EnvVarConfigProvider; Java classes cannot be loaded",
-        SASL_ARG(v->provider));
+        VIEW_ARG(v->provider));
 }
 
 /* Removes "{PROVIDER:[PATH:]KEY}" from `*rest`. False: something else follows the '$'. */
 static bool parse_variable(struct variable *v, struct view *rest)
 {
     struct view after = *rest;
-    if (!sasl_skip(&after, "{")) return false;
-    struct view inside = sasl_until(&after, '}');
-    v->provider = sasl_until(&inside, ':');
+    if (!view_skip(&after, "{")) return false;
+    struct view inside = view_until(&after, '}');
+    v->provider = view_until(&inside, ':');
     if (after.null || inside.null) return false;
     v->path =
-        sasl_copy(v->arena, sasl_contains(inside, ":") ? sasl_until(&inside, ':') : VIEW_EMPTY);
-    v->key = sasl_copy(v->arena, inside);
+        view_copy(v->arena, view_contains(inside, ":") ? view_until(&inside, ':') : VIEW_EMPTY);
+    v->key = view_copy(v->arena, inside);
     *rest = after;
     return true;
 }
@@ -188,14 +188,14 @@ static const char *expand(struct variable *v, struct view *value, bool password)
     struct out out;
     out_init(&out, v->arena->mem);
     for (struct view rest = *value; error == NULL;) {
-        struct view literal = sasl_until(&rest, '$');
-        out_format(&out, "%.*s", SASL_ARG(literal));
+        struct view literal = view_until(&rest, '$');
+        out_format(&out, "%.*s", VIEW_ARG(literal));
         if (rest.null) break;
         error = expand_one(v, &rest, password);
-        if (error == NULL) out_format(&out, "%.*s", SASL_ARG(v->value));
+        if (error == NULL) out_format(&out, "%.*s", VIEW_ARG(v->value));
     }
     if (error == NULL)
-        *value = out.size_bytes == 0 ? VIEW("") : sasl_copy(v->arena, out_so_far(&out));
+        *value = out.size_bytes == 0 ? VIEW("") : view_copy(v->arena, out_so_far(&out));
     if (out.failed || v->arena->failed) error = "out of memory";
     out_free(&out);
     return error;
@@ -214,7 +214,7 @@ const char *providers_resolve(struct properties *properties,
     for (uint32_t i = 0; i < properties->count; i++) {
         struct property *property = &properties->items[i];
         *failed = property;
-        if (!sasl_contains(property->value, "${")) continue;
+        if (!view_contains(property->value, "${")) continue;
         struct variable v = {.lookup = find_property, .context = properties, .arena = arena};
         const struct config_def *def = config_resolve(CONFIG_BROKER, property->name);
         const char *error =
@@ -232,22 +232,22 @@ const char *providers_resolve_dynamic(config_lookup *lookup,
                                       struct view *value)
 {
     struct variable v = {.lookup = lookup, .context = context, .dynamic = true, .arena = arena};
-    if (!sasl_in_range(*value, 1, 0xff)) return "the value has a NUL byte";
+    if (!view_in_range(*value, 1, 0xff)) return "the value has a NUL byte";
     return expand(&v, value, true);
 }
 
 bool providers_setting(struct view name)
 {
-    if (!sasl_skip(&name, "config.providers.")) return false;
-    (void)sasl_until(&name, '.');
+    if (!view_skip(&name, "config.providers.")) return false;
+    (void)view_until(&name, '.');
     return view_is(name, "class") || view_is(name, "param.allowed.paths") ||
            view_is(name, "param.allowlist.pattern");
 }
 
 bool providers_has_variable(struct view value)
 {
-    for (struct view rest = value; (void)sasl_until(&rest, '$'), !rest.null;)
-        if (sasl_skip(&rest, "{") && sasl_contains(sasl_until(&rest, '}'), ":") && !rest.null)
+    for (struct view rest = value; (void)view_until(&rest, '$'), !rest.null;)
+        if (view_skip(&rest, "{") && view_contains(view_until(&rest, '}'), ":") && !rest.null)
             return true;
     return false;
 }

@@ -8,10 +8,10 @@
 #include "schemas/schemas.h"
 #include "security/sasl/endpoint.h"
 #include "security/sasl/sasl.h"
-#include "security/sasl/text.h"
 #include "serde/schema.h"
 #include "sys/clock.h"
 #include "sys/file.h"
+#include "text/view_text.h"
 
 #define URLS_MAX          8
 #define PEM_BYTES         (1u << 20)
@@ -77,7 +77,7 @@ static bool read_urls(const struct opening *o, const char *list)
         while (at[kept - 1] == '/')
             kept--;
         registry->endpoint.https = https;
-        registry->urls[registry->url_count++] = sasl_copy(o->arena, view_of(at, (uint32_t)kept));
+        registry->urls[registry->url_count++] = view_copy(o->arena, view_of(at, (uint32_t)kept));
         at += size;
         if (at[strspn(at, ", ")] == '\0') return true;
     }
@@ -110,7 +110,7 @@ static bool read_login(const struct opening *o)
         out_text(&line, "Authorization: Basic ");
         out_base64(&line, view_of_string(basic));
     }
-    o->registry->endpoint.authorization = sasl_copy(o->arena, out_so_far(&line));
+    o->registry->endpoint.authorization = view_copy(o->arena, out_so_far(&line));
     bool failed = line.failed;
     out_free(&line);
     return !failed || serde_fail(o->error, "out of memory");
@@ -158,7 +158,7 @@ bool registry_open(struct serde *serde,
     o.registry = serde->registry = arena_get(o.arena, sizeof(*o.registry));
     if (o.registry == NULL) return serde_fail(error, "out of memory");
     o.registry->timeout_ms = options->timeout_ms;
-    o.registry->prefix = sasl_copy(o.arena, view_of_string(options->prefix));
+    o.registry->prefix = view_copy(o.arena, view_of_string(options->prefix));
     o.registry->endpoint = (struct endpoint){.path = VIEW_NULL, .ca = VIEW_NULL};
     return read_urls(&o, urls) && read_login(&o) && (!o.registry->endpoint.https || read_tls(&o)) &&
            (!o.arena->failed || serde_fail(error, "out of memory"));
@@ -174,7 +174,7 @@ bool serde_registry_connect_as_broker(struct serde *serde,
     if (!endpoint_copy_stores(&stores, tls, &serde->arena)) return false;
     if (endpoint->ca.null) {
         endpoint->ca = stores.ca;
-        endpoint->crl_path = sasl_copy(&serde->arena, view_of_string(crl_path));
+        endpoint->crl_path = view_copy(&serde->arena, view_of_string(crl_path));
     }
     if (endpoint->key.size == 0) {
         endpoint->key = stores.key;
@@ -255,14 +255,14 @@ static const char *send_request(struct download *d,
         *status = registry->handler(registry->handler_context, &request, &d->arena, body);
         if (d->arena.failed) return "out of memory";
         return *status / 100 == 2 ? NULL
-                                  : sasl_string(sasl_format(&d->arena, "HTTP status %ld", *status));
+                                  : view_string(view_format(&d->arena, "HTTP status %ld", *status));
     }
     if (registry->token_login != NULL) {
         struct view token;
         const char *error = sasl_login_token(registry->token_login, &d->arena, &token);
         if (error != NULL) return error;
         d->endpoint.authorization =
-            sasl_format(&d->arena, "Authorization: Bearer %.*s", SASL_ARG(token));
+            view_format(&d->arena, "Authorization: Bearer %.*s", VIEW_ARG(token));
     }
     const char *problem = "Timeout was reached";
     d->endpoint.status = status;
@@ -270,7 +270,7 @@ static const char *send_request(struct download *d,
         int64_t left_ms = d->deadline_ms - clock_now_ms();
         if (left_ms <= 0) break;
         d->endpoint.timeout_ms = d->endpoint.connect_timeout_ms = (long)MAX(left_ms / left, 1);
-        d->endpoint.url = sasl_format(&d->arena, "%s%s", sasl_string(registry->urls[d->url]), path);
+        d->endpoint.url = view_format(&d->arena, "%s%s", view_string(registry->urls[d->url]), path);
         if (d->arena.failed) return "out of memory";
         d->tried_url = d->url;
         problem = endpoint_read(&d->endpoint, &d->arena, body);
@@ -291,19 +291,19 @@ static const char *advice(struct download *d, long status, const struct json_nod
     /* The broker named this URL, and the caller prints it. */
     if (d->endpoint.direct && !d->untrusted) return "";
     const char *scheme = d->endpoint.https ? "https://" : "http://";
-    const char *url = sasl_string(registry->urls[d->tried_url]);
+    const char *url = view_string(registry->urls[d->tried_url]);
     const char *login_end = strrchr(url, '@'); /* A password must not be printed. */
     const char *address = login_end != NULL ? login_end + 1 : url + strlen(scheme);
     struct view text =
         d->untrusted
-            ? sasl_format(
+            ? view_format(
                   &d->arena,
                   "; the certificate of %s%s must name that host, and its CA must be in %sssl.ca.location",
-                  scheme, address, sasl_string(registry->prefix))
-            : sasl_format(&d->arena,
+                  scheme, address, view_string(registry->prefix))
+            : view_format(&d->arena,
                           "; check that %s%s is a schema registry (the usual port is 8081)", scheme,
                           address);
-    return d->arena.failed ? "" : sasl_string(text);
+    return d->arena.failed ? "" : view_string(text);
 }
 
 /* The result is in the download's arena. `member`: the response must have this string. */
@@ -367,9 +367,9 @@ const char *serde_registry_path(struct arena *arena,
         out_format(&path, plain ? "%c" : "%%%02X", (uint8_t)*at);
     }
     out_text(&path, rest);
-    struct view copy = path.failed ? VIEW_NULL : sasl_copy(arena, out_so_far(&path));
+    struct view copy = path.failed ? VIEW_NULL : view_copy(arena, out_so_far(&path));
     out_free(&path);
-    return arena->failed || copy.null ? NULL : sasl_string(copy);
+    return arena->failed || copy.null ? NULL : view_string(copy);
 }
 
 struct serde_response serde_registry_call(struct serde *serde,
@@ -397,10 +397,10 @@ struct serde_response serde_registry_call(struct serde *serde,
         response.problem = "the response is not JSON";
     if (response.problem != NULL) {
         const char *message = json_tree_text(response.json, "message");
-        struct view text = sasl_format(arena, "%s%s%.4000s%s", response.problem,
+        struct view text = view_format(arena, "%s%s%.4000s%s", response.problem,
                                        message != NULL ? ": " : "", message != NULL ? message : "",
                                        usable ? advice(&d, response.status, response.json) : "");
-        response.problem = arena->failed ? "out of memory" : sasl_string(text);
+        response.problem = arena->failed ? "out of memory" : view_string(text);
         response.error_code = json_tree_int(response.json, "error_code");
     }
     arena_free(&d.arena);
@@ -456,7 +456,7 @@ static bool get_reference(struct download *d, const struct json_node *reference,
         return serde_fail(d->error, "a reference lacks its name or subject");
     if (context_size(subject) == 0)
         subject =
-            sasl_string(sasl_format(&d->arena, "%.*s%s", context_size(parent), parent, subject));
+            view_string(view_format(&d->arena, "%.*s%s", context_size(parent), parent, subject));
     const char *path =
         d->arena.failed
             ? NULL
@@ -516,7 +516,7 @@ static bool read_schema(struct download *d, const struct json_node *response, co
     if (!serde_schema_keep(schema, view_of_string(subject), &kept_subject, d->error) ||
         !keep_schema(d, response, &schema->text) || !get_references(d, response, subject))
         return false;
-    schema->subject = sasl_string(kept_subject);
+    schema->subject = view_string(kept_subject);
     size_t size_bytes = d->reference_count * sizeof(*schema->references);
     schema->references = arena_get(&schema->arena, size_bytes + 1);
     if (schema->references == NULL) return serde_fail(d->error, "out of memory");

@@ -21,8 +21,8 @@ static void validate(struct declaration *d, bool added)
             assert(acl->principal.size > 0 && acl->resource.size > 0 && acl->host.size > 0);
     } else {
         struct view error = view_of_string(d->error);
-        bool has_source = sasl_skip(&error, SOURCE ":");
-        assert(has_source && sasl_in_range(error, ' ', UINT8_MAX));
+        bool has_source = view_skip(&error, SOURCE ":");
+        assert(has_source && view_in_range(error, ' ', UINT8_MAX));
     }
     declaration_free(d);
 }

@@ -32,7 +32,7 @@ static struct view sign(struct arena *arena, struct view text)
                 EVP_DigestSign(context, signature, &size, text.data, text.size) == 1;
     assert(done);
     EVP_MD_CTX_free(context);
-    return sasl_copy(arena, view_of(signature, (uint32_t)size));
+    return view_copy(arena, view_of(signature, (uint32_t)size));
 }
 
 static struct view setting(void *jwks_url, struct view name)
@@ -48,7 +48,7 @@ static bool logs_in(struct arena *arena, struct view jwks, struct view response)
     int fd = memfd_create("jwks", MFD_CLOEXEC);
     ssize_t written = write(fd, jwks.data, jwks.size);
     assert(written == (ssize_t)jwks.size);
-    struct view url = sasl_format(arena, "file:/proc/self/fd/%d", fd);
+    struct view url = view_format(arena, "file:/proc/self/fd/%d", fd);
     struct say silent = {.fd = -1};
     struct sasl_settings settings = {
         .lookup = setting, .context = &url, .listener = "a", .arena = arena, .say = &silent};
@@ -81,16 +81,16 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct view rest = view_of(data, (uint32_t)size - DIGEST_BYTES);
     bool seed = sasl_secrets_equal(sasl_hash(&arena, SASL_SCRAM_SHA_256, rest),
                                    view_of(data + rest.size, DIGEST_BYTES));
-    struct view first = sasl_until(&rest, '\xff'), header = sasl_base64url(&arena, first);
-    struct view claims = sasl_base64url(&arena, sasl_until(&rest, '\xff'));
-    struct view text = sasl_format(&arena, "%.*s.%.*s", SASL_ARG(header), SASL_ARG(claims));
-    struct view jwks = sasl_until(&rest, '\xff');
+    struct view first = view_until(&rest, '\xff'), header = view_base64url(&arena, first);
+    struct view claims = view_base64url(&arena, view_until(&rest, '\xff'));
+    struct view text = view_format(&arena, "%.*s.%.*s", VIEW_ARG(header), VIEW_ARG(claims));
+    struct view jwks = view_until(&rest, '\xff');
     bool encoded = claims.size == 0;
     struct view signature = rest.null && !encoded ? sign(&arena, text) : rest;
     struct view token = encoded ? first
-                                : sasl_format(&arena, "%s.%s", sasl_string(text),
-                                              sasl_string(sasl_base64url(&arena, signature)));
-    struct view response = sasl_format(&arena, "n,,\001auth=Bearer %.*s\001\001", SASL_ARG(token));
+                                : view_format(&arena, "%s.%s", view_string(text),
+                                              view_string(view_base64url(&arena, signature)));
+    struct view response = view_format(&arena, "n,,\001auth=Bearer %.*s\001\001", VIEW_ARG(token));
     bool complete = logs_in(&arena, jwks.size > 0 ? jwks : VIEW(FIXED_JWKS), response);
     assert(complete || !seed);
     assert(!complete || encoded || jwks.size > 0 || view_equal(signature, sign(&arena, text)));

@@ -18,10 +18,10 @@ static bool find_credential(struct sasl_exchange *exchange,
 /* Supplies what a fuzzer cannot guess: '@' stands for the attributes with the server's nonce. */
 static struct view next_token(struct sasl_exchange *exchange, struct view *rest)
 {
-    struct view token = sasl_until(rest, '\xff'), challenge = exchange->output;
-    if (!sasl_skip(&token, "@")) return token;
-    struct view nonce = sasl_until(&challenge, ',');
-    return sasl_format(&exchange->arena, "c=biws,%.*s%.*s", SASL_ARG(nonce), SASL_ARG(token));
+    struct view token = view_until(rest, '\xff'), challenge = exchange->output;
+    if (!view_skip(&token, "@")) return token;
+    struct view nonce = view_until(&challenge, ',');
+    return view_format(&exchange->arena, "c=biws,%.*s%.*s", VIEW_ARG(nonce), VIEW_ARG(token));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -41,8 +41,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     exchange.mechanism = data[0] % SASL_MECHANISMS;
     if (exchange.mechanism == SASL_GSSAPI) { /* Its tokens are parsed by MIT Kerberos alone. */
         exchange.mechanism = SASL_OAUTHBEARER;
-        rest = sasl_format(&exchange.arena, "n,,\001auth=Bearer eyJhbGciOiJub25lIn0.%s.\001\001",
-                           sasl_string(sasl_base64url(&exchange.arena, all)));
+        rest = view_format(&exchange.arena, "n,,\001auth=Bearer eyJhbGciOiJub25lIn0.%s.\001\001",
+                           view_string(view_base64url(&exchange.arena, all)));
     }
     profile.enabled[exchange.mechanism] = true;
     enum sasl_status status = SASL_CONTINUE;
@@ -53,7 +53,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         assert(exchange.round == 1 && exchange.expiry_wall_ms > exchange.wall_ms);
     else if (status == SASL_COMPLETE)
         assert(exchange.mechanism == SASL_PLAIN && view_is(exchange.user, "alice") &&
-               sasl_contains(all, "secret"));
+               view_contains(all, "secret"));
     sasl_exchange_free(&exchange);
     assert(mem.used_bytes == 0);
     return 0;

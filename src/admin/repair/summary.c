@@ -7,7 +7,7 @@
 #include "admin/tasks/readiness.h"
 #include "admin/tasks/replication.h"
 #include "gen/metadata_request.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define EXAMPLES_MAX 10 /* Of one name and kind. */
 #define LOOKUPS_MAX                                                                                \
@@ -241,7 +241,7 @@ static void list_restores(struct repair_run *run, const struct readiness *all)
         if (!repair_selects_partition(run, at->topic, -1)) continue;
         (void)snprintf(text, sizeof(text),
                        "the restore of topic \"%.*s\" with %.*s has not finished",
-                       SASL_ARG(at->topic), SASL_ARG(at->options));
+                       VIEW_ARG(at->topic), VIEW_ARG(at->options));
         list_topic(run, PROBLEM_RESTORE_UNFINISHED, at->topic, text);
     }
 }
@@ -307,12 +307,12 @@ static void list_metadata_of(struct repair_run *run,
     findings_name(run, state->leader_id < 0 ? PROBLEM_PARTITION_OFFLINE
                                             : PROBLEM_PARTITION_UNDER_REPLICATED);
     if (state->leader_id < 0)
-        findings_problem(run, "%.*s-%d is offline: it has no leader.", SASL_ARG(topic),
+        findings_problem(run, "%.*s-%d is offline: it has no leader.", VIEW_ARG(topic),
                          state->partition_index);
     else
-        findings_note(run, "%.*s-%d has %d of %d replicas in sync.", SASL_ARG(topic),
+        findings_note(run, "%.*s-%d has %d of %d replicas in sync.", VIEW_ARG(topic),
                       state->partition_index, in_sync, state->replica_nodes.count);
-    (void)snprintf(arguments, sizeof(arguments), "repair %.*s %d", SASL_ARG(topic),
+    (void)snprintf(arguments, sizeof(arguments), "repair %.*s %d", VIEW_ARG(topic),
                    state->partition_index);
     findings_choice(run, arguments, "A user who may describe the cluster can find the cause:");
 }
@@ -345,7 +345,7 @@ static void name_cluster(struct repair_run *run, struct talk *talk, bool secured
         (void)snprintf(address, sizeof(address),
                        memchr(broker->host.data, ':', broker->host.size) != NULL ? "[%.*s]:%d"
                                                                                  : "%.*s:%d",
-                       SASL_ARG(broker->host), broker->port);
+                       VIEW_ARG(broker->host), broker->port);
     }
     repair_add_option(run->where, sizeof(run->where), (struct repair_option){"bootstrap", address});
     if (secured)

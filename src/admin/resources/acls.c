@@ -9,7 +9,7 @@
 #include "gen/create_acls_request.h"
 #include "gen/delete_acls_request.h"
 #include "security/acl_network.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define API_VERSION 3
 
@@ -142,7 +142,7 @@ void acls_find_mistakes(const struct access_control_entry_record *acl,
         memmem(acl->principal.data, acl->principal.size, ",Group:", 7) != NULL)
         add_warning(out, "a comma is part of the name; add one ACL for each principal and topic");
     struct view user = acl->principal;
-    (void)sasl_until(&user, ':');
+    (void)view_until(&user, ':');
     if (user.size == 0) add_warning(out, "the principal has no name, so this ACL matches nobody");
     if (acls_has_outer_space(user) || acls_has_outer_space(name))
         add_warning(

@@ -4,7 +4,7 @@
 #include "admin/resources/access.h"
 #include "base/view_sort.h"
 #include "core/acl/acl_default.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define NAMED_MAX 10 /* Principals in one warning. */
 
@@ -24,7 +24,7 @@ static void report_mistakes(struct talk *talk, const struct acls *acls, const ch
             if (at < count) continue;
             talk_report(talk, TALK_WARNING, "%s", found.texts[w]);
             if (count < ARRAY_SIZE(reported))
-                reported[count++] = sasl_copy(&talk->arena, view_of_string(found.texts[w]));
+                reported[count++] = view_copy(&talk->arena, view_of_string(found.texts[w]));
         }
     }
 }
@@ -91,14 +91,14 @@ static const char *name_losers(struct talk *talk,
     }
     if (count == 0) return "";
     view_sort(names, count);
-    struct view text = sasl_format(&talk->arena, "; it can stop %.*s", SASL_ARG(names[0]));
+    struct view text = view_format(&talk->arena, "; it can stop %.*s", VIEW_ARG(names[0]));
     for (uint32_t i = 1; i < count; i++)
         if (!view_equal(names[i - 1], names[i]) && ++distinct < NAMED_MAX)
-            text = sasl_format(&talk->arena, "%.*s, %.*s", SASL_ARG(text), SASL_ARG(names[i]));
+            text = view_format(&talk->arena, "%.*s, %.*s", VIEW_ARG(text), VIEW_ARG(names[i]));
     if (distinct >= NAMED_MAX)
         text =
-            sasl_format(&talk->arena, "%.*s and %u more", SASL_ARG(text), distinct + 1 - NAMED_MAX);
-    return talk->arena.failed ? "" : sasl_string(text);
+            view_format(&talk->arena, "%.*s and %u more", VIEW_ARG(text), distinct + 1 - NAMED_MAX);
+    return talk->arena.failed ? "" : view_string(text);
 }
 
 static void check_group_denial(struct talk *talk,
@@ -134,7 +134,7 @@ static void check_denials(struct talk *talk,
     bool of_group = acl_groups_is_principal(principal) && settings->readers != ACL_READERS_NONE;
     if (access_is_super_user(settings, principal))
         talk_report(talk, TALK_WARNING, "%.*s is a super user, so a DENY ACL does not stop it",
-                    SASL_ARG(principal));
+                    VIEW_ARG(principal));
     else if (view_equal(principal, settings->caller))
         talk_report(talk, TALK_WARNING, "this DENY ACL applies to your own login");
     if (!of_everyone && !of_group) return;
@@ -170,7 +170,7 @@ static void check_first_acls(struct talk *talk,
         talk_report(
             talk, TALK_WARNING,
             "%s:%.*s%s is open to everyone through %s; its first ACL stops every login that no ACL allows, except super users",
-            acl_name(ACL_TYPES, acl->resource_type), SASL_ARG(acl->resource_name),
+            acl_name(ACL_TYPES, acl->resource_type), VIEW_ARG(acl->resource_name),
             acl->pattern_type == ACL_PREFIXED ? " (prefixed)" : "", ACL_DEFAULT_CONFIG);
     }
 }
@@ -228,7 +228,7 @@ static void check_deletions(struct talk *talk,
             continue;
         talk_report(talk, TALK_WARNING,
                     "%s:%.*s%s loses its last ACL, which opens it to everyone %s %s is true",
-                    acl_name(ACL_TYPES, acl->resource_type), SASL_ARG(acl->resource_name),
+                    acl_name(ACL_TYPES, acl->resource_type), VIEW_ARG(acl->resource_name),
                     acl->pattern_type == ACL_PREFIXED ? " (prefixed)" : "",
                     settings->uncovered == ACCESS_DEFAULT_ALLOW ? "because" : "if",
                     ACL_DEFAULT_CONFIG);

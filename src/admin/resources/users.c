@@ -7,8 +7,8 @@
 #include "gen/describe_user_scram_credentials_request.h"
 #include "gen/tags/imported_credential.h"
 #include "security/sasl/crypto.h"
-#include "security/sasl/text.h"
 #include "text/out.h"
+#include "text/view_text.h"
 
 #define KEY_MAX_BYTES 64U /* Of SHA-512. */
 
@@ -129,14 +129,14 @@ bool users_delete(struct talk *talk,
 
 const char *users_name_problem(struct view user)
 {
-    return sasl_in_range(user, ' ', '~') ? NULL : "a SCRAM user name must be printable ASCII";
+    return view_in_range(user, ' ', '~') ? NULL : "a SCRAM user name must be printable ASCII";
 }
 
 const char *users_password_problem(struct view password)
 {
     if (password.size > USERS_PASSWORD_MAX_BYTES)
         return "the password must not be longer than 4096 bytes";
-    return sasl_in_range(password, ' ', 0xff) && out_is_utf8(password)
+    return view_in_range(password, ' ', 0xff) && out_is_utf8(password)
                ? NULL
                : "the password must be one line of UTF-8 text";
 }

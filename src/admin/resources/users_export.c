@@ -26,7 +26,7 @@ static struct view text_from(struct view text, int64_t at)
 
 static struct view take_base64(struct arena *arena, struct view *rest, const char *key)
 {
-    return sasl_skip(rest, key) ? sasl_unbase64(arena, sasl_until(rest, ',')) : VIEW_NULL;
+    return view_skip(rest, key) ? view_unbase64(arena, view_until(rest, ',')) : VIEW_NULL;
 }
 
 static const char *take_credential(struct arena *arena,
@@ -35,15 +35,15 @@ static const char *take_credential(struct arena *arena,
 {
     uint32_t key_bytes = out->mechanism == SASL_SCRAM_SHA_256 ? 32 : 64;
     int64_t iterations = 0;
-    if (sasl_skip(rest, "iterations="))
+    if (view_skip(rest, "iterations="))
         return "the credential has no keys; run kafka-configs.sh with --zookeeper, not with --bootstrap-server";
     out->salt = take_base64(arena, rest, "salt=");
     out->stored_key = take_base64(arena, rest, "stored_key=");
     out->server_key = take_base64(arena, rest, "server_key=");
     if (out->salt.size == 0 || out->salt.size > SALT_MAX_BYTES ||
         out->stored_key.size != key_bytes || out->server_key.size != key_bytes ||
-        !sasl_skip(rest, "iterations=") ||
-        !config_parse_int64(sasl_until(rest, ','), &iterations) || iterations < 0 ||
+        !view_skip(rest, "iterations=") ||
+        !config_parse_int64(view_until(rest, ','), &iterations) || iterations < 0 ||
         iterations > INT32_MAX)
         return INCOMPLETE;
     out->iterations = (int32_t)iterations;
@@ -56,15 +56,15 @@ static const char *read_configs(struct arena *arena,
                                 struct users_export *out)
 {
     while (rest.size > 0) {
-        struct view key = sasl_until(&rest, '=');
+        struct view key = view_until(&rest, '=');
         enum sasl_mechanism mechanism = sasl_mechanism_of(key);
         if (mechanism != SASL_SCRAM_SHA_256 && mechanism != SASL_SCRAM_SHA_512) {
-            if (rest.null || sasl_contains(key, "SCRAM") || sasl_contains(key, "_key"))
+            if (rest.null || view_contains(key, "SCRAM") || view_contains(key, "_key"))
                 return INCOMPLETE;
-            (void)sasl_until(&rest, ',');
+            (void)view_until(&rest, ',');
             continue;
         }
-        struct user_scram_credential_record credential = {.name = sasl_copy(arena, name),
+        struct user_scram_credential_record credential = {.name = view_copy(arena, name),
                                                           .mechanism = (int8_t)mechanism};
         const char *error = take_credential(arena, &rest, &credential);
         if (error != NULL) return error;
@@ -78,13 +78,13 @@ static const char *read_line(struct arena *arena, struct view line, struct users
 {
     const uint8_t *start = memmem(line.data, line.size, NAMED_USER, strlen(NAMED_USER));
     if (start == NULL)
-        return sasl_contains(line, "stored_key=") || sasl_contains(line, "server_key=") ? INCOMPLETE
+        return view_contains(line, "stored_key=") || view_contains(line, "server_key=") ? INCOMPLETE
                                                                                         : NULL;
     line = text_from(line, start - line.data + (int64_t)strlen(NAMED_USER));
     int64_t end = last_index(line, VIEW(END_OF_NAME));
-    if (end < 0) return sasl_contains(line, "_key=") ? INCOMPLETE : NULL;
+    if (end < 0) return view_contains(line, "_key=") ? INCOMPLETE : NULL;
     struct view name = view_of(line.data, (uint32_t)end);
-    if (sasl_contains(name, NAMED_USER))
+    if (view_contains(name, NAMED_USER))
         return "the line has several users; give each its own line";
     return read_configs(arena, name, text_from(line, end + (int64_t)strlen(END_OF_NAME)), out);
 }
@@ -113,7 +113,7 @@ const char *users_export_parse(struct arena *arena, struct view text, struct use
                                             sizeof(*out->credentials));
     if (out->credentials == NULL) return "out of memory";
     for (uint32_t line = 1; text.size > 0; line++) {
-        const char *error = read_line(arena, config_trim(sasl_until(&text, '\n')), out);
+        const char *error = read_line(arena, config_trim(view_until(&text, '\n')), out);
         if (arena->failed) return "out of memory";
         if (error == NULL) continue;
         out->line = line;

@@ -7,7 +7,7 @@
 #include "base/uuid.h"
 #include "core/config.h"
 #include "gen/offset_fetch_request.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define INTERVAL_MAX_MS 86400000
 #define DIFFERS_NUMBER  1000
@@ -30,27 +30,27 @@ struct view mirror_checkpoints_format(struct arena *arena, struct mirror_entry e
     uuid_to_base64(entry.topic_id, id);
     struct view epochs = VIEW("- - -");
     if (at->has_epochs)
-        epochs = sasl_format(arena, "%lld %lld %lld", (long long)at->leader_epoch,
+        epochs = view_format(arena, "%lld %lld %lld", (long long)at->leader_epoch,
                              (long long)at->last_epoch, (long long)at->copy_epoch);
     struct view text =
-        sasl_format(arena, "%s %lld %lld %lld %u %lld %.*s", id, (long long)at->synced_ms,
+        view_format(arena, "%s %lld %lld %lld %u %lld %.*s", id, (long long)at->synced_ms,
                     (long long)at->since_ms, (long long)at->end, at->stop, (long long)at->set,
-                    SASL_ARG(epochs));
+                    VIEW_ARG(epochs));
     if (entry.state == NULL) return text;
     uint32_t condition = entry.state->condition;
     if (condition == CONDITION_DIFFERS) condition = DIFFERS_NUMBER + entry.state->differences;
     text =
-        sasl_format(arena, "%.*s %lld %u %lld", SASL_ARG(text), (long long)entry.state->mirror_id,
+        view_format(arena, "%.*s %lld %u %lld", VIEW_ARG(text), (long long)entry.state->mirror_id,
                     condition, (long long)entry.state->followed_ms);
     long long configs_hash = entry.state->configs_hash;
     if (report == NULL)
-        return sasl_format(arena, "%.*s - - - - - - - %lld", SASL_ARG(text), configs_hash);
-    return sasl_format(arena, "%.*s %lld %lld %lld %lld %lld %.*s %d %lld %lld %.*s",
-                       SASL_ARG(text), (long long)report->surveyed_ms,
+        return view_format(arena, "%.*s - - - - - - - %lld", VIEW_ARG(text), configs_hash);
+    return view_format(arena, "%.*s %lld %lld %lld %lld %lld %.*s %d %lld %lld %.*s",
+                       VIEW_ARG(text), (long long)report->surveyed_ms,
                        (long long)report->interval_ms, (long long)report->groups_ms,
                        (long long)report->acls_ms, (long long)report->missing_count,
-                       SASL_ARG(report->missing), (int)report->choice, configs_hash,
-                       (long long)report->copy_count, SASL_ARG(report->options));
+                       VIEW_ARG(report->missing), (int)report->choice, configs_hash,
+                       (long long)report->copy_count, VIEW_ARG(report->options));
 }
 
 /* Removes `count` words in any case. False: one is no number from `min` on. */
@@ -58,7 +58,7 @@ static bool parse_numbers(struct view *text, int64_t min, int64_t *out, size_t c
 {
     bool valid = true;
     for (size_t i = 0; i < count; i++)
-        valid &= !text->null && config_parse_int64(sasl_until(text, ' '), &out[i]) && out[i] >= min;
+        valid &= !text->null && config_parse_int64(view_until(text, ' '), &out[i]) && out[i] >= min;
     return valid;
 }
 
@@ -72,7 +72,7 @@ static bool parse_checkpoint(struct view *text, struct uuid topic_id, struct mir
 {
     int64_t words[5] = {0};
     struct uuid id;
-    if (text->size == 0 || !uuid_from_base64(sasl_until(text, ' '), &id) ||
+    if (text->size == 0 || !uuid_from_base64(view_until(text, ' '), &id) ||
         !uuid_equal(id, topic_id) || !parse_numbers(text, 0, words, 5))
         return false;
     *out = (struct mirror_checkpoint){words[0], words[1],
@@ -99,7 +99,7 @@ static void parse_state(struct view text,
     }
     struct view rest = text;
     for (int i = 0; i < REPORT_WORDS && !rest.null; i++)
-        (void)sasl_until(&rest, ' ');
+        (void)view_until(&rest, ' ');
     if (parse_numbers(&rest, 0, words, 1)) state->configs_hash = words[0];
     if (!parse_numbers(&text, MIRROR_LEFT_OUT, words, 5)) return;
     struct mirror_report *report = all->reports;
@@ -113,9 +113,9 @@ static void parse_state(struct view text,
                                      words[2],
                                      words[3],
                                      MIN(words[4], INT32_MAX),
-                                     .missing = text.null ? VIEW_EMPTY : sasl_until(&text, ' ')};
+                                     .missing = text.null ? VIEW_EMPTY : view_until(&text, ' ')};
     if (parse_numbers(&rest, 0, &report->copy_count, 1) && !rest.null)
-        report->options = sasl_until(&rest, ' ');
+        report->options = view_until(&rest, ' ');
     if (parse_numbers(&text, 0, words, 1) && words[0] <= CHOICE_RETENTION)
         report->choice = (enum mirror_choice)words[0];
 }
@@ -208,8 +208,8 @@ bool mirror_checkpoints_parse(const struct talk *talk,
         parse_topic(&response->topics.items[i], topic, out);
     }
     for (uint32_t i = 0; i < out->report_count; i++) {
-        out->reports[i].missing = sasl_copy(arena, out->reports[i].missing);
-        out->reports[i].options = sasl_copy(arena, out->reports[i].options);
+        out->reports[i].missing = view_copy(arena, out->reports[i].missing);
+        out->reports[i].options = view_copy(arena, out->reports[i].options);
     }
     sort_items(out->topics, out->topic_count, sizeof(*out->topics), compare_names);
     forget_obsolete_states(out);
@@ -242,8 +242,8 @@ bool mirror_checkpoints_next_missing(struct view *missing,
 {
     int64_t number = 0;
     if (missing->size == 0) return false;
-    *name = sasl_until(missing, ',');
-    if (!config_parse_int64(sasl_until(name, ':'), &number)) return false;
+    *name = view_until(missing, ',');
+    if (!config_parse_int64(view_until(name, ':'), &number)) return false;
     *condition = condition_of(number);
-    return name->size > 0 && sasl_in_range(*name, '-', 'z');
+    return name->size > 0 && view_in_range(*name, '-', 'z');
 }

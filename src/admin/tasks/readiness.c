@@ -7,7 +7,7 @@
 #include "core/restore.h"
 #include "gen/describe_configs_request.h"
 #include "gen/describe_configs_response.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define TOPIC_RESOURCE  2
 #define CLOCK_SKEW_MS   60000 /* A time that is further in the future is unknown. */
@@ -119,7 +119,7 @@ static enum mirror_condition condition_of(const struct talk *talk,
 {
     if (view_is(copy->restore_id, RESTORE_PROMOTING_ID)) return CONDITION_PROMOTING;
     struct view rest = copy->restore_id;
-    if (view_is(rest, RESTORE_DEMOTING_ID) || sasl_skip(&rest, RESTORE_DEMOTING_ID "/"))
+    if (view_is(rest, RESTORE_DEMOTING_ID) || view_skip(&rest, RESTORE_DEMOTING_ID "/"))
         return CONDITION_DEMOTING;
     if (copy->state.condition > CONDITION_PENDING && !readiness_is_copying(copy->state.condition))
         return copy->state.condition;
@@ -296,12 +296,12 @@ static void give_reason(const struct readiness *readiness,
             (void)snprintf(out->reason, sizeof(out->reason), "%s", text);
         else
             (void)snprintf(out->reason, sizeof(out->reason), "topic \"%.*s\" differs: %s",
-                           SASL_ARG(topic->name), text);
+                           VIEW_ARG(topic->name), text);
         return;
     }
     if (topic->condition == CONDITION_PENDING || late == READINESS_PARTS) {
         (void)snprintf(
-            out->reason, sizeof(out->reason), "topic \"%.*s\" %s: %s", SASL_ARG(topic->name),
+            out->reason, sizeof(out->reason), "topic \"%.*s\" %s: %s", VIEW_ARG(topic->name),
             topic->condition == CONDITION_EXTRA_PARTITIONS ? "differs" : "is not mirrored",
             readiness_explain(topic->condition));
         return;
@@ -311,12 +311,12 @@ static void give_reason(const struct readiness *readiness,
         (void)snprintf(
             out->reason, sizeof(out->reason),
             "the %s of topic \"%.*s\" are not known to be copied; check that `dohle mirror run` is running, and read its output",
-            readiness_part_name(late), SASL_ARG(topic->name));
+            readiness_part_name(late), VIEW_ARG(topic->name));
     else
         (void)snprintf(
             out->reason, sizeof(out->reason),
             "the %s of topic \"%.*s\" were last up to date %lld s ago; check that `dohle mirror run` is running, and read its output",
-            readiness_part_name(late), SASL_ARG(topic->name), (long long)lag_ms / 1000);
+            readiness_part_name(late), VIEW_ARG(topic->name), (long long)lag_ms / 1000);
 }
 
 static bool is_leftover(const struct readiness_topic *topic)
@@ -441,10 +441,10 @@ int16_t readiness_read(struct talk *talk, struct readiness *out)
         struct view id = in->configs.count == 1 ? in->configs.items->value : VIEW_EMPTY;
         struct readiness_copy copy = {in->resource_name, .restore_id = id};
         if (metadata == NULL || id.size == 0) continue;
-        if (!sasl_skip(&id, RESTORE_MIRROR_PREFIX)) {
+        if (!view_skip(&id, RESTORE_MIRROR_PREFIX)) {
             struct readiness_restore *restore = arena_get(&talk->arena, sizeof(*restore));
             if (restore == NULL) return KAFKA_UNKNOWN_SERVER_ERROR;
-            *restore = (struct readiness_restore){out->restoring, copy.name, sasl_until(&id, '/')};
+            *restore = (struct readiness_restore){out->restoring, copy.name, view_until(&id, '/')};
             out->restoring = restore;
             out->restoring_count++;
             continue;
@@ -465,14 +465,14 @@ static bool add_unfinished_restore(struct talk *talk,
                                    struct cluster_problems *list)
 {
     if (readiness->restoring_count == 0) return true;
-    struct view detail = sasl_format(
+    struct view detail = view_format(
         &talk->arena,
         "the restore of topic \"%.*s\" with %.*s has not finished; unfinished topics: %u",
-        SASL_ARG(readiness->restoring->topic), SASL_ARG(readiness->restoring->options),
+        VIEW_ARG(readiness->restoring->topic), VIEW_ARG(readiness->restoring->options),
         readiness->restoring_count);
     return !talk->arena.failed &&
            cluster_problems_add(talk, list, -1,
-                                problem_report_of(PROBLEM_RESTORE_UNFINISHED, sasl_string(detail)));
+                                problem_report_of(PROBLEM_RESTORE_UNFINISHED, view_string(detail)));
 }
 
 bool readiness_read_or_add_gap(struct talk *talk, struct coverage *coverage, struct readiness *out)
@@ -495,8 +495,8 @@ bool readiness_add_problem(struct talk *talk, struct cluster_problems *list)
     if (!complete) return true;
     struct readiness_verdict verdict = readiness_decide(&readiness, 0);
     if (verdict.is_ready) return true;
-    struct view detail = sasl_format(&talk->arena, "not ready for a failover: %s", verdict.reason);
+    struct view detail = view_format(&talk->arena, "not ready for a failover: %s", verdict.reason);
     return !talk->arena.failed &&
            cluster_problems_add(talk, list, -1,
-                                problem_report_of(PROBLEM_MIRROR_NOT_READY, sasl_string(detail)));
+                                problem_report_of(PROBLEM_MIRROR_NOT_READY, view_string(detail)));
 }

@@ -13,7 +13,7 @@
 #include "gen/offset_delete_request.h"
 #include "gen/offset_delete_response.h"
 #include "gen/tags/mirrored.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define MEMBER_SUFFIX_BYTES 37U /* A hyphen and a UUID. */
 
@@ -75,7 +75,7 @@ static bool is_removal(const struct leave_group_request_member_identity *member,
 {
     struct view id = member->member_id;
     if (id.size == 0) return member->group_instance_id.size > 0;
-    if (member->reason.size > 0 && sasl_contains(member->reason, "by an admin")) return true;
+    if (member->reason.size > 0 && view_contains(member->reason, "by an admin")) return true;
     if (id.size <= MEMBER_SUFFIX_BYTES) return false;
     id.size -= MEMBER_SUFFIX_BYTES;
     return !view_equal(id, client_id) && !view_equal(id, member->group_instance_id);

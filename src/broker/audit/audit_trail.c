@@ -4,8 +4,8 @@
 #include "broker/audit/audit_writer.h"
 #include "broker/security/auth.h"
 #include "core/metadata/copies.h"
-#include "security/sasl/text.h"
 #include "text/out.h"
+#include "text/view_text.h"
 
 #define DETAIL_BYTES   560u /* Room for two values and a name. */
 #define RESPONSE_BYTES 512u /* More than the top-level struct of any audited response. */
@@ -238,7 +238,7 @@ static bool is_from_coordinator(const struct request *request)
 {
     struct view id = request->client_id;
     bool named = view_is(id, "dohle-coordinator") ||
-                 (sasl_skip(&id, "broker-") && sasl_contains(id, "-txn-marker-sender"));
+                 (view_skip(&id, "broker-") && view_contains(id, "-txn-marker-sender"));
     return named && auth_probe(request, AUTH_CLUSTER_ACTION, AUTH_CLUSTER, AUTH_CLUSTER_NAME);
 }
 

@@ -14,7 +14,7 @@
 #include "gen/renew_delegation_token_request.h"
 #include "gen/renew_delegation_token_response.h"
 #include "security/sasl/crypto.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 struct entry {
     struct map_node node;
@@ -228,7 +228,7 @@ enum step_result controller_step_create_token(struct controller *c,
     struct create_delegation_token_response *response = out;
     struct uuid id = step_uuid(step);
     struct cluster_token_call call =
-        call_of(c, step, sasl_base64url(step->arena, view_of(id.bytes, sizeof(id.bytes))));
+        call_of(c, step, view_base64url(step->arena, view_of(id.bytes, sizeof(id.bytes))));
     bool authorized = authorize_owner(client_of(step), in, response);
     if (client_of(step)->principal.token_authenticated)
         response->error_code = KAFKA_DELEGATION_TOKEN_REQUEST_NOT_ALLOWED;

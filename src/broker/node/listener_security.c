@@ -9,7 +9,7 @@
 #include "core/config.h"
 #include "core/step.h"
 #include "security/providers.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 static bool is_plugin(struct view name, struct view value)
 {
@@ -108,12 +108,12 @@ bool listener_security_validate(struct node *node,
     bool sasl = false;
     for (uint32_t i = 0; i < count; i++) {
         struct view name = config_without_listener(overrides[i].name);
-        sasl = sasl || view_is(name, "listeners") || sasl_contains(name, "sasl.");
+        sasl = sasl || view_is(name, "listeners") || view_contains(name, "sasl.");
         if (!listener_security_needs_plugin(set->listeners, set->count, authorizer_class(node),
                                             overrides[i].name, overrides[i].value))
             continue;
         (void)snprintf(why, LISTENERS_FAULT_BYTES, "%.*s: Java plugins are not supported",
-                       SASL_ARG(name));
+                       VIEW_ARG(name));
         return false;
     }
     struct arena arena;

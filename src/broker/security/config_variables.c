@@ -4,8 +4,8 @@
 #include "broker/broker.h"
 #include "security/providers.h"
 #include "security/sasl/jaas.h"
-#include "security/sasl/text.h"
 #include "security/tls/tls.h"
+#include "text/view_text.h"
 
 static bool is_store_setting(struct view name)
 {
@@ -16,7 +16,7 @@ static bool is_store_setting(struct view name)
 
 static bool is_credential(struct view option)
 {
-    return sasl_skip(&option, "user_") ||
+    return view_skip(&option, "user_") ||
            config_list_has(VIEW("username,password,clientId,clientSecret,ssl.key.password,"
                                 "ssl.keystore.password,ssl.truststore.password"),
                            option);
@@ -25,7 +25,7 @@ static bool is_credential(struct view option)
 static bool is_one_variable(struct view text)
 {
     struct view rest = config_trim(text);
-    return sasl_skip(&rest, "${") && sasl_until(&rest, '}').size > 0 && rest.size == 0;
+    return view_skip(&rest, "${") && view_until(&rest, '}').size > 0 && rest.size == 0;
 }
 
 /* Other options can reach a client: a required scope, for one, is quoted in a failed login. */
@@ -35,8 +35,8 @@ static const char *validate_jaas(struct arena *arena, struct view text)
     struct jaas jaas = jaas_parse_entry(arena, text);
     if (jaas.error != NULL) return jaas.error;
     for (const struct jaas_option *o = jaas.options; o != NULL; o = o->next)
-        if (sasl_contains(o->name, "${") ||
-            (sasl_contains(o->value, "${") && !is_credential(o->name)))
+        if (view_contains(o->name, "${") ||
+            (view_contains(o->value, "${") && !is_credential(o->name)))
             return "config provider variables must be the whole entry or the value of a credential option, such as password or user_NAME";
     return NULL;
 }

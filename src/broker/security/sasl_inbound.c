@@ -35,8 +35,8 @@ bool sasl_inbound_credential(struct sasl_exchange *exchange,
             image_credentials_token(node->image, name, arena);
         if (token == NULL || tokens_secret(node).size == 0) return false;
         out->owner = token->owner;
-        (void)sasl_until(&out->owner, ':');
-        out->password = sasl_base64(arena, tokens_hmac(arena, tokens_secret(node), name));
+        (void)view_until(&out->owner, ':');
+        out->password = view_base64(arena, tokens_hmac(arena, tokens_secret(node), name));
         out->expiry_wall_ms = MIN(token->expiration_timestamp, token->max_timestamp);
         return true;
     }
@@ -135,7 +135,7 @@ static void complete(struct inbound *in)
                broker_text(
                    request,
                    "Cannot change principals during re-authentication from User.%.*s: User.%.*s",
-                   SASL_ARG(request->principal.name), SASL_ARG(exchange->user)));
+                   VIEW_ARG(request->principal.name), VIEW_ARG(exchange->user)));
         return;
     }
     if (exchange->mechanism == SASL_OAUTHBEARER &&

@@ -5,7 +5,7 @@
 #include "net/client/client.h"
 #include "net/connection/authentication.h"
 #include "security/sasl/sasl.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 /* Published once and kept until the node closes, so that shards read it without a lock. A newer one
  * of the same name takes precedence. */

@@ -14,7 +14,7 @@
 struct sasl_listener *sasl_node_listener(const struct process *process, struct view name)
 {
     struct sasl_listener *listener = process->sasl;
-    while (listener != NULL && !sasl_is_ignoring_case(name, listener->name))
+    while (listener != NULL && !view_is_ignoring_case(name, listener->name))
         listener = listener->next;
     return listener;
 }
@@ -61,7 +61,7 @@ struct source {
 static void note_dynamic(struct source *source, struct view name)
 {
     if (source->settings.error[0] == '\0')
-        (void)snprintf(source->last_dynamic, sizeof(source->last_dynamic), "%.*s", SASL_ARG(name));
+        (void)snprintf(source->last_dynamic, sizeof(source->last_dynamic), "%.*s", VIEW_ARG(name));
 }
 
 /* Kafka stores and applies any dynamic config that has a listener prefix. Without its JWKS URL and
@@ -72,8 +72,8 @@ static void check_read_only(struct source *source,
                             struct view given)
 {
     struct sasl_settings *settings = &source->settings;
-    bool verifies = sasl_contains(name, "sasl.server.callback.handler.class") ||
-                    sasl_contains(name, "sasl.oauthbearer.jwks.endpoint.url");
+    bool verifies = view_contains(name, "sasl.server.callback.handler.class") ||
+                    view_contains(name, "sasl.oauthbearer.jwks.endpoint.url");
     if (!(settings->as_kafka || verifies) || settings->error[0] != '\0' ||
         config_without_listener(name).size == name.size ||
         (!given.null && view_equal(stored, given)))
@@ -82,7 +82,7 @@ static void check_read_only(struct source *source,
     (void)snprintf(
         settings->error, sizeof(settings->error),
         "Kafka applies the dynamic config %.*s, but Dohle reads it only from the configuration file; copy it there",
-        SASL_ARG(name));
+        VIEW_ARG(name));
 }
 
 /* A prefix lets an administrator store any name. URLs and classes are read-only configs, and come
@@ -107,7 +107,7 @@ static struct view config_value(struct source *source, struct view name)
     const char *error = sasl_node_validate(source->node, source->settings.arena, name, &value);
     if (error != NULL)
         (void)snprintf(source->settings.error, sizeof(source->settings.error), "%.*s: %s",
-                       SASL_ARG(name), error);
+                       VIEW_ARG(name), error);
     return config_normalize(def, value);
 }
 
@@ -146,13 +146,13 @@ static void listener_free(struct sasl_listener *listener)
 static struct view controller_listener(const struct node *node)
 {
     struct view names = broker_setting(node, VIEW("controller.listener.names"));
-    return config_trim(sasl_until(&names, ','));
+    return config_trim(view_until(&names, ','));
 }
 
 /* The setting with the mechanism that this node logs in with; NULL: it does not connect there. */
 static const char *login_setting(const struct node *node, const struct node_listener *listener)
 {
-    if (sasl_is_ignoring_case(controller_listener(node), listener->name))
+    if (view_is_ignoring_case(controller_listener(node), listener->name))
         return "sasl.mechanism.controller.protocol";
     return listener->inter_broker && !listener->controller ? "sasl.mechanism.inter.broker.protocol"
                                                            : NULL;
@@ -213,12 +213,12 @@ static const char *open_login(struct source *source,
         name = view_of_string(config_find(CONFIG_BROKER, view_of_string(setting))->default_text);
     enum sasl_mechanism mechanism = sasl_mechanism_of(name);
     if (out->profile != NULL && (mechanism == SASL_MECHANISMS || !out->profile->enabled[mechanism]))
-        return sasl_string(
-            sasl_format(&out->arena, "%s must be one of sasl.enabled.mechanisms", setting));
+        return view_string(
+            view_format(&out->arena, "%s must be one of sasl.enabled.mechanisms", setting));
     out->login = sasl_login_open(&source->settings, name);
     return out->login != NULL
                ? NULL
-               : sasl_string(sasl_format(&out->arena, "%s: %s", setting, source->settings.error));
+               : view_string(view_format(&out->arena, "%s: %s", setting, source->settings.error));
 }
 
 static const char *configure(struct source *source,
@@ -250,10 +250,10 @@ static const char *describe_fault(struct sasl_listener *out,
 {
     char shown[32];
     const char *name = source->last_dynamic[0] != '\0' ? source->last_dynamic : "listeners";
-    return sasl_string(sasl_format(
+    return view_string(view_format(
         &out->arena,
         "listener %s: %s logins are closed until you correct a dynamic config, or delete it with `dohle cluster set --broker %d --unset %s`: %s",
-        out->name, say_bytes(sasl_until(&logins, '='), shown, sizeof(shown)),
+        out->name, say_bytes(view_until(&logins, '='), shown, sizeof(shown)),
         source->node->options.node_id, name, error));
 }
 
@@ -270,8 +270,8 @@ static void try_each_mechanism(const struct node *node,
         struct source one = {.node = node, .mechanisms = name};
         if (can_open(&one, in))
             out->open_mechanisms =
-                sasl_format(&out->arena, "%.*s%s%.*s", SASL_ARG(out->open_mechanisms),
-                            out->open_mechanisms.size > 0 ? "," : "", SASL_ARG(name));
+                view_format(&out->arena, "%.*s%s%.*s", VIEW_ARG(out->open_mechanisms),
+                            out->open_mechanisms.size > 0 ? "," : "", VIEW_ARG(name));
         else
             out->fault = describe_fault(out, &one, name, one.settings.error);
     }
@@ -309,9 +309,9 @@ static const char *configure_rest(struct source *source,
 static bool sets_config_of(const struct cluster_override *change, const char *listener)
 {
     struct view rest = change->name;
-    if (change->value.null || !sasl_contains(rest, "sasl.")) return false;
-    return !sasl_skip(&rest, "listener.name.") ||
-           sasl_is_ignoring_case(sasl_until(&rest, '.'), listener);
+    if (change->value.null || !view_contains(rest, "sasl.")) return false;
+    return !view_skip(&rest, "listener.name.") ||
+           view_is_ignoring_case(view_until(&rest, '.'), listener);
 }
 
 /* One stored fault must not block the repair of another, or changes to other listeners. */
@@ -333,7 +333,7 @@ static bool has_dynamic_sasl(const struct node *node)
 {
     const struct image_configs *configs = dynamic_configs(node);
     for (uint32_t i = 0; configs != NULL && i < configs->count; i++)
-        if (sasl_contains(configs->items[i].name, "sasl.")) return true;
+        if (view_contains(configs->items[i].name, "sasl.")) return true;
     return false;
 }
 
@@ -416,7 +416,7 @@ const char *sasl_node_check(const struct node *node,
         .node = node, .overrides = overrides, .override_count = count, .settings.say = &silent};
     const char *error = configure(&source, trial, listener, true);
     if (error != NULL)
-        error = sasl_string(sasl_format(arena, "listener %s: %s", listener->name, error));
+        error = view_string(view_format(arena, "listener %s: %s", listener->name, error));
     listener_free(trial);
     return error != NULL && is_no_worse(&source, listener) ? NULL : error;
 }
@@ -446,13 +446,13 @@ static bool controller_login(const struct node *node, struct node_listener *out)
 {
     struct view name = controller_listener(node), protocol = name, item, key, value;
     *out = (struct node_listener){.controller = true};
-    (void)snprintf(out->name, sizeof(out->name), "%.*s", SASL_ARG(name));
+    (void)snprintf(out->name, sizeof(out->name), "%.*s", VIEW_ARG(name));
     struct view rest = config_list(broker_setting(node, VIEW("listener.security.protocol.map")));
     while (config_list_next(&rest, &item))
-        if (config_map_entry(item, &key, &value) && sasl_is_ignoring_case(key, out->name))
+        if (config_map_entry(item, &key, &value) && view_is_ignoring_case(key, out->name))
             protocol = value;
-    return sasl_is_ignoring_case(protocol, "SASL_PLAINTEXT") ||
-           sasl_is_ignoring_case(protocol, "SASL_SSL");
+    return view_is_ignoring_case(protocol, "SASL_PLAINTEXT") ||
+           view_is_ignoring_case(protocol, "SASL_SSL");
 }
 
 static int add_controller_login(struct node *first)

@@ -105,7 +105,7 @@ static void begin(void *context, struct shard *shard, struct net_client *client,
     struct sasl_exchange *exchange = &out->session.exchange;
     exchange->login = listener->login;
     exchange->mechanism = listener->login->mechanism;
-    exchange->host = sasl_copy(&exchange->arena, endpoint.host);
+    exchange->host = view_copy(&exchange->arena, endpoint.host);
     out->session.stepped = stepped;
     out->client = client;
     out->handshake.mechanism = view_of_string(sasl_mechanism_name(exchange->mechanism));

@@ -59,7 +59,7 @@ void *sasl_session_new(struct shard *shard, size_t size_bytes)
 void sasl_session_step(struct sasl_session *session, struct view token)
 {
     assert(!session->running && !session->released);
-    session->token = sasl_copy(&session->exchange.arena, token);
+    session->token = view_copy(&session->exchange.arena, token);
     begin_step(session);
 }
 

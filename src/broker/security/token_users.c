@@ -10,7 +10,7 @@ static bool is_shared(struct view names, struct view user)
 {
     struct view name;
     while (authorizer_next_item(&names, ';', &name)) {
-        (void)sasl_skip(&name, "User:");
+        (void)view_skip(&name, "User:");
         if (view_equal(name, user)) return true;
     }
     return false;
@@ -23,7 +23,7 @@ static bool is_plain_user(const struct process *process, struct view user)
             continue;
         for (const struct jaas_option *o = at->profile->plain.options; o != NULL; o = o->next) {
             struct view name = o->name;
-            if (o->module == JAAS_PLAIN && sasl_skip(&name, "user_") && view_equal(name, user))
+            if (o->module == JAAS_PLAIN && view_skip(&name, "user_") && view_equal(name, user))
                 return true;
         }
     }

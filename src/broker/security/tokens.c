@@ -9,7 +9,7 @@
 #include "gen/describe_delegation_token_request.h"
 #include "gen/describe_delegation_token_response.h"
 #include "security/sasl/crypto.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define TOKEN_SLICE_UNITS 16 /* Decoding, two authorizations and an HMAC. */
 
@@ -56,7 +56,7 @@ static bool is_visible(const struct request *request, const struct delegation_to
 
 static void split_principal(struct view text, struct view *type, struct view *name)
 {
-    *type = sasl_until(&text, ':');
+    *type = view_until(&text, ':');
     *name = text.null ? VIEW_EMPTY : text;
 }
 

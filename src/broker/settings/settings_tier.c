@@ -8,8 +8,8 @@
 #include "broker/settings/settings.h"
 #include "broker/tier_options.h"
 #include "core/config.h"
-#include "security/sasl/text.h"
 #include "sys/file.h"
+#include "text/view_text.h"
 #include "tier/keyring.h"
 
 #define URL             "dohle.tier.url"
@@ -53,7 +53,7 @@ bool settings_is_tier_property(const struct settings *settings, struct view name
 
 static const char *full_name(const struct reading *r, const char *name)
 {
-    return sasl_string(sasl_format(r->settings->config, "%.*s%s", (int)r->prefix.size,
+    return view_string(view_format(r->settings->config, "%.*s%s", (int)r->prefix.size,
                                    (const char *)r->prefix.data, name));
 }
 
@@ -65,7 +65,7 @@ static const char *text(const struct reading *r, const char *name)
     if (property == NULL) return NULL;
     r->used[property - given->items] = true;
     struct view value = config_trim(property->value);
-    return value.size == 0 ? NULL : sasl_string(sasl_copy(r->settings->config, value));
+    return value.size == 0 ? NULL : view_string(view_copy(r->settings->config, value));
 }
 
 static const char *required(const struct reading *r, const char *name)
@@ -106,7 +106,7 @@ static void ignore(const struct reading *r, const char *names, const char *reaso
     struct view rest = view_of_string(names), name;
     while (config_list_next(&rest, &name)) {
         struct view start =
-            view_of_string(full_name(r, sasl_string(sasl_copy(r->settings->config, name))));
+            view_of_string(full_name(r, view_string(view_copy(r->settings->config, name))));
         for (uint32_t i = 0; i < given->count; i++) {
             if (r->used[i] || !starts_with(given->items[i].name, start)) continue;
             r->used[i] = true;
@@ -132,7 +132,7 @@ static void refuse_class(const struct reading *r,
 
 static void refuse_storage_manager(const struct reading *r, struct view class_name)
 {
-    refuse_class(r, STORAGE_CLASS, sasl_string(class_name),
+    refuse_class(r, STORAGE_CLASS, view_string(class_name),
                  AIVEN "RemoteStorageManager and " LOCAL_CLASS);
 }
 
@@ -145,7 +145,7 @@ static void refuse_backend(const struct reading *r, const char *backend)
 static void check_metadata_class(const struct reading *r)
 {
     const char *standard = config_find(CONFIG_BROKER, VIEW(METADATA_CLASS))->default_text;
-    const char *class_name = sasl_string(settings_value(r->settings, METADATA_CLASS));
+    const char *class_name = view_string(settings_value(r->settings, METADATA_CLASS));
     if (strcmp(class_name, standard) != 0)
         refuse_class(r, METADATA_CLASS, class_name, "TopicBasedRemoteLogMetadataManager");
 }
@@ -197,7 +197,7 @@ static const char *either(const struct reading *r, const char **name, const char
     const char *value = text(r, property);
     if (own.size > 0 && value != NULL)
         settings_fault(r->settings, *name, "cannot be combined with %s", full_name(r, property));
-    if (own.size > 0) return sasl_string(sasl_copy(r->settings->config, own));
+    if (own.size > 0) return view_string(view_copy(r->settings->config, own));
     if (value != NULL) *name = full_name(r, property);
     return value;
 }
@@ -247,7 +247,7 @@ static void read_credentials(const struct reading *r, struct io_s3_config *s3)
 static const char *setting(const struct reading *r, const char *name)
 {
     struct view value = config_trim(settings_value(r->settings, name));
-    return value.size > 0 ? sasl_string(sasl_copy(r->settings->config, value)) : NULL;
+    return value.size > 0 ? view_string(view_copy(r->settings->config, value)) : NULL;
 }
 
 static void read_s3(const struct reading *r)
@@ -273,7 +273,7 @@ static void read_s3(const struct reading *r)
     error = io_object_sse_error(s3->sse, s3->sse_kms_key_id);
     if (error != NULL) settings_fault(r->settings, "dohle.tier.s3.sse", "%s", error);
     struct view ca = settings_value(r->settings, "dohle.tier.s3.ca.location");
-    s3->ca_file = ca.size > 0 ? sasl_string(ca) : NULL;
+    s3->ca_file = ca.size > 0 ? view_string(ca) : NULL;
     s3->skip_certificate_check = !flag(r, "storage.aws.certificate.check.enabled", true);
     s3->call_timeout_ms = (uint32_t)number(r, "storage.s3.api.call.timeout", 1, INT32_MAX, 0);
     s3->attempt_timeout_ms =
@@ -295,15 +295,15 @@ static void read_url(const struct reading *r, struct view url)
             settings_fault(r->settings, URL, "cannot be combined with %s",
                            full_name(r, replaced[i]));
     struct view path = url, rest = url;
-    if (sasl_skip(&path, "file://") && path.size > 1 && path.data[0] == '/') {
-        set_folder(r, URL, sasl_string(path));
+    if (view_skip(&path, "file://") && path.size > 1 && path.data[0] == '/') {
+        set_folder(r, URL, view_string(path));
         r->out->store.create_root = true;
-    } else if (sasl_skip(&rest, "s3://") && rest.size > 0 && rest.data[0] != '/' &&
-               strpbrk(sasl_string(rest), "?#") == NULL) {
-        set_bucket(r, URL, sasl_string(sasl_copy(arena, sasl_until(&rest, '/'))));
+    } else if (view_skip(&rest, "s3://") && rest.size > 0 && rest.data[0] != '/' &&
+               strpbrk(view_string(rest), "?#") == NULL) {
+        set_bucket(r, URL, view_string(view_copy(arena, view_until(&rest, '/'))));
         if (rest.size == 0) return;
         const char *slash = rest.data[rest.size - 1] == '/' ? "" : "/";
-        set_prefix(r, URL, sasl_string(sasl_format(arena, "%s%s", sasl_string(rest), slash)));
+        set_prefix(r, URL, view_string(view_format(arena, "%s%s", view_string(rest), slash)));
     } else {
         settings_fault(r->settings, URL,
                        "must be s3://BUCKET, s3://BUCKET/PREFIX or file:///ABSOLUTE/PATH");
@@ -329,7 +329,7 @@ static bool read_pem(const struct reading *r, const char *id, const char *kind, 
 {
     struct arena *arena = r->settings->config;
     const char *name =
-        sasl_string(sasl_format(arena, "encryption.key.pairs.%s.%s.key.file", id, kind));
+        view_string(view_format(arena, "encryption.key.pairs.%s.%s.key.file", id, kind));
     const char *path = required(r, name);
     if (path[0] == '\0') return false;
     int error = file_read_all(path, PEM_BYTES_MAX, arena, out);
@@ -356,7 +356,7 @@ static void read_encryption(const struct reading *r)
         settings_fault(settings, full_name(r, "encryption.key.pair.id"), "must be one of %s",
                        full_name(r, "encryption.key.pairs"));
     while (settings->tier_keyring != NULL && config_list_next(&rest, &id)) {
-        const char *name = sasl_string(sasl_copy(settings->config, id));
+        const char *name = view_string(view_copy(settings->config, id));
         struct view public_pem, private_pem;
         char shown[80];
         if (!read_pem(r, name, "public", &public_pem) ||
@@ -438,8 +438,8 @@ static const char *read_storage_manager(struct reading *r, struct view url)
         read_aiven_backend(r);
     } else if (view_is(class_name, LOCAL_CLASS)) {
         struct view root =
-            sasl_format(settings->config, "%s/kafka-tiered-storage", required(r, "dir"));
-        set_folder(r, full_name(r, "dir"), sasl_string(root));
+            view_format(settings->config, "%s/kafka-tiered-storage", required(r, "dir"));
+        set_folder(r, full_name(r, "dir"), view_string(root));
         r->out->store.create_root = true;
         r->out->format.layout = TIER_LAYOUT_LOCAL;
         return NULL;

@@ -10,7 +10,7 @@
 #include "core/config.h"
 #include "core/protected_topics.h"
 #include "net/listener.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 static bool has_sasl_listener(const struct settings *settings)
 {
@@ -45,7 +45,7 @@ static const char *mechanism_warning(struct view name, const struct config_def *
     struct view rest = config_without_listener(name);
     if (rest.size == def->name_size) return NULL;
     if (!config_list_has(VIEW("plain,scram-sha-256,scram-sha-512,oauthbearer,gssapi"),
-                         sasl_until(&rest, '.')))
+                         view_until(&rest, '.')))
         return "matches no SASL mechanism; the prefix needs its name in lower case";
     return config_list_has(
                VIEW(

@@ -5,9 +5,9 @@
 #include "admin/resources/users.h"
 #include "cli/client/talk_open.h"
 #include "security/sasl/crypto.h"
-#include "security/sasl/text.h"
 #include "text/json_writer.h"
 #include "text/table.h"
+#include "text/view_text.h"
 
 static const enum sasl_mechanism mechanisms[] = {SASL_SCRAM_SHA_256, SASL_SCRAM_SHA_512};
 
@@ -22,7 +22,7 @@ static int user_failed(struct talk *talk, struct view user, int16_t error)
     char name[256];
     return talk_fail(
         talk,
-        sasl_string(sasl_format(&talk->arena, "user \"%s\"", say_bytes(user, name, sizeof(name)))),
+        view_string(view_format(&talk->arena, "user \"%s\"", say_bytes(user, name, sizeof(name)))),
         error);
 }
 
@@ -49,7 +49,7 @@ static struct view read_password(struct cli *cli, struct arena *arena)
 {
     const char *path = cli_value(cli, "password-file");
     if (path == NULL && isatty(STDIN_FILENO)) {
-        struct view typed = sasl_copy(arena, view_of_string(getpass("Password: ")));
+        struct view typed = view_copy(arena, view_of_string(getpass("Password: ")));
         if (!typed.null && view_is(typed, getpass("Repeat it: "))) return typed;
         (void)cli_fail(cli, CLI_FAILED, "the passwords differ");
         return VIEW_NULL;
@@ -58,7 +58,7 @@ static struct view read_password(struct cli *cli, struct arena *arena)
     struct view text =
         cli_read_text(cli, path != NULL ? path : "-", USERS_PASSWORD_MAX_BYTES, &room_bytes);
     if (text.null) return text;
-    struct view password = sasl_copy(arena, text);
+    struct view password = view_copy(arena, text);
     mem_put(cli->mem, (void *)(uintptr_t)text.data, room_bytes);
     for (uint32_t at = password.size; at > 0 && isspace(password.data[at - 1]); at--)
         if (password.data[at - 1] == '\n' || password.data[at - 1] == '\r') password.size = at - 1;

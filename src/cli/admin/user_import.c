@@ -3,8 +3,8 @@
 #include "admin/resources/users_export.h"
 #include "cli/client/talk_open.h"
 #include "security/sasl/crypto.h"
-#include "security/sasl/text.h"
 #include "text/json_writer.h"
+#include "text/view_text.h"
 
 #define FILE_MAX_BYTES  (64U << 20U)
 #define NAMED_USERS_MAX 20U
@@ -70,7 +70,7 @@ static void report_failure(struct talk *talk, struct view user, int16_t error)
     char name[256];
     (void)talk_fail(
         talk,
-        sasl_string(sasl_format(&talk->arena, "user \"%s\"", say_bytes(user, name, sizeof(name)))),
+        view_string(view_format(&talk->arena, "user \"%s\"", say_bytes(user, name, sizeof(name)))),
         error);
 }
 

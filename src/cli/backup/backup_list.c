@@ -61,7 +61,7 @@ static void print_coverage(struct point_list *list, const struct backup_manifest
     struct view text = out_so_far(&list->selection);
     if (!view_equal(text, out_so_far(&previous)))
         out_format(&list->cli->out, "  selection from here on:%.*s\n",
-                   BACKUP_TEXT(text.size > 0 ? text : VIEW(" everything")));
+                   VIEW_ARG(text.size > 0 ? text : VIEW(" everything")));
     out_free(&previous);
     print_departed(&list->cli->out, &manifest->departed, list->scan.archive->pruned);
 }
@@ -214,7 +214,7 @@ static int check_topic_ages(struct cli *cli, const struct backup_state *state, i
             code = cli_fail(
                 cli, CLI_FAILED,
                 "topic \"%.*s\" was last backed up at %s; `dohle backup create` names the reason",
-                BACKUP_TEXT(topic->name), backup_time_text(topic->kept_ms, time));
+                VIEW_ARG(topic->name), backup_time_text(topic->kept_ms, time));
     return code;
 }
 
@@ -230,7 +230,7 @@ static int check_content(struct cli *cli,
     enum archive_result result = archive_read_manifest(archive, point, &cli->lists, &manifest);
     if (result == ARCHIVE_OK) result = archive_read_state(archive, &manifest, &cli->lists, &state);
     if (result == ARCHIVE_OK) {
-        (void)snprintf(oldest_data, sizeof(oldest_data), "%.*s", BACKUP_TEXT(manifest.oldest_data));
+        (void)snprintf(oldest_data, sizeof(oldest_data), "%.*s", VIEW_ARG(manifest.oldest_data));
         result = expiry_check(archive, &state, point->sequence, oldest_data);
     }
     if (result == ARCHIVE_OK) return check_topic_ages(cli, &state, oldest_ms);
@@ -250,7 +250,7 @@ static int check_age(struct cli *cli, struct archive *archive, long long max_sec
         return cli_fail(
             cli, CLI_FAILED,
             "the archive is damaged: %.*s is missing; `dohle backup create` adds a restore point",
-            BACKUP_TEXT(point->name));
+            VIEW_ARG(point->name));
     int64_t wall_ms = copy_wall_ms(archive->job);
     long long age_ms = wall_ms - point->time_ms;
     if (cli_has(cli, "json"))

@@ -46,13 +46,13 @@ int offsets_plan_confirm(struct cli *cli, struct restore *restore)
             copy_warn(
                 restore->job,
                 "group \"%.*s\" skips offsets %lld to %lld of %.*s-%d, because they have been deleted",
-                BACKUP_TEXT(offset->group), (long long)offset->archived,
-                (long long)offset->restored - 1, BACKUP_TEXT(offset->topic), offset->partition);
+                VIEW_ARG(offset->group), (long long)offset->archived,
+                (long long)offset->restored - 1, VIEW_ARG(offset->topic), offset->partition);
     backup_foreach (kept, restore->kept)
         copy_warn(
             restore->job,
             "group \"%.*s\" keeps its offsets in %u partition%s for which the restore point has none; to change them, use `dohle group reset-offsets`",
-            BACKUP_TEXT(kept->group), kept->partition_count, kept->partition_count == 1 ? "" : "s");
+            VIEW_ARG(kept->group), kept->partition_count, kept->partition_count == 1 ? "" : "s");
     if (code != CLI_OK || cli_has(cli, "dry-run")) return code;
     code = cli_confirm(cli, "Restore these offsets?");
     if (code != CLI_OK) return code;

@@ -19,7 +19,7 @@ static void warn_about_retention(struct restore *restore, const struct backup_to
         copy_warn(
             restore->job,
             "retention will soon delete %s restored records of topic \"%.*s\"; --topic-config retention.ms=-1 keeps them",
-            age_ms > retention_ms ? "all" : "the older", BACKUP_TEXT(topic->target));
+            age_ms > retention_ms ? "all" : "the older", VIEW_ARG(topic->target));
 }
 
 static void warn_about_adoption(const struct restore *restore, const struct backup_topic *topic)
@@ -28,19 +28,19 @@ static void warn_about_adoption(const struct restore *restore, const struct back
     if (adoption->state == ADOPTION_NONE) return;
     if ((uint32_t)adoption->partition_count < topic->partitions.count)
         copy_warn(restore->job, "the empty topic \"%.*s\" gets %u partitions instead of %d",
-                  BACKUP_TEXT(topic->target), topic->partitions.count, adoption->partition_count);
+                  VIEW_ARG(topic->target), topic->partitions.count, adoption->partition_count);
     if (adoption->replication_factor != topic->replication_factor)
         copy_warn(
             restore->job,
             "the empty topic \"%.*s\" keeps its replication factor of %d; for %d, first run `dohle topic delete %.*s`",
-            BACKUP_TEXT(topic->target), adoption->replication_factor,
-            (int)topic->replication_factor, BACKUP_TEXT(topic->target));
+            VIEW_ARG(topic->target), adoption->replication_factor, (int)topic->replication_factor,
+            VIEW_ARG(topic->target));
     backup_foreach (config, adoption->configs)
         copy_warn(
             restore->job,
             "the empty topic \"%.*s\" gets %.*s=%.*s instead of \"%.*s\"; --topic-config overrides that",
-            BACKUP_TEXT(topic->target), BACKUP_TEXT(config->name), BACKUP_TEXT(config->value),
-            BACKUP_TEXT(backup_value(&adoption->old_configs, config->name)));
+            VIEW_ARG(topic->target), VIEW_ARG(config->name), VIEW_ARG(config->value),
+            VIEW_ARG(backup_value(&adoption->old_configs, config->name)));
 }
 
 static void print_plan(struct out *out, struct restore *restore)
@@ -70,7 +70,7 @@ static void print_plan(struct out *out, struct restore *restore)
                   view_of_string(client_count_text(offsets, number)),
                   view_equal(topic->name, topic->target)
                       ? view_of_string(action)
-                      : TABLE_CELL("%s from %.*s", action, BACKUP_TEXT(topic->name)));
+                      : TABLE_CELL("%s from %.*s", action, VIEW_ARG(topic->name)));
     }
     out_format(
         out,
@@ -109,7 +109,7 @@ static void warn_about_losses(const struct restore *restore, uint32_t first)
     for (uint32_t i = first; i < restore->losses.count; i++) {
         const struct restore_loss *loss = &restore->losses.items[i];
         copy_warn(restore->job, "offsets %lld to %lld of %.*s-%d %s", (long long)loss->range.start,
-                  (long long)loss->range.end - 1, BACKUP_TEXT(target_of(restore, loss)),
+                  (long long)loss->range.end - 1, VIEW_ARG(target_of(restore, loss)),
                   (int)loss->range.partition, reasons[loss->reason].text);
         met[loss->reason] = true;
     }

@@ -9,8 +9,8 @@
 #include "gen/describe_configs_request.h"
 #include "gen/fetch_request.h"
 #include "gen/tags/wall_clock.h"
-#include "security/sasl/text.h"
 #include "sys/host_port.h"
+#include "text/view_text.h"
 
 enum setting { ADDRESS, SECURITY_LISTENER, PROTOCOL_MAP, SETTING_COUNT };
 
@@ -31,7 +31,7 @@ static struct registry_location failure(struct talk *talk,
                                         struct view problem)
 {
     return (struct registry_location){state, .problem = talk->arena.failed ? "out of memory"
-                                                                           : sasl_string(problem)};
+                                                                           : view_string(problem)};
 }
 
 /* ---- from a broker's settings to a URL ------------------------------------------------------- */
@@ -39,10 +39,10 @@ static struct registry_location failure(struct talk *talk,
 static struct view protocol_of(const struct candidate *broker)
 {
     struct view name = broker->settings[SECURITY_LISTENER], item;
-    const char *wanted = name.size > 0 ? sasl_string(name) : "";
+    const char *wanted = name.size > 0 ? view_string(name) : "";
     for (struct view rest = config_list(broker->settings[PROTOCOL_MAP]);
          config_list_next(&rest, &item);)
-        if (sasl_is_ignoring_case(config_trim(sasl_until(&item, ':')), wanted))
+        if (view_is_ignoring_case(config_trim(view_until(&item, ':')), wanted))
             return config_trim(item);
     return name;
 }
@@ -85,12 +85,12 @@ static bool choose_host(const struct talk *talk,
 
 static struct registry_location locate_in(struct talk *talk, const struct candidate *broker)
 {
-    const char *address = sasl_string(broker->settings[ADDRESS]);
+    const char *address = view_string(broker->settings[ADDRESS]);
     struct view protocol = protocol_of(broker);
-    bool sasl_ssl = sasl_is_ignoring_case(protocol, "SASL_SSL");
+    bool sasl_ssl = view_is_ignoring_case(protocol, "SASL_SSL");
     struct registry_location location = {
-        REGISTRY_FOUND, .https = sasl_ssl || sasl_is_ignoring_case(protocol, "SSL"),
-        .needs_login = sasl_ssl || sasl_is_ignoring_case(protocol, "SASL_PLAINTEXT")};
+        REGISTRY_FOUND, .https = sasl_ssl || view_is_ignoring_case(protocol, "SSL"),
+        .needs_login = sasl_ssl || view_is_ignoring_case(protocol, "SASL_PLAINTEXT")};
     struct dial_address bound = {0};
     struct dial_host host;
     char text[DIAL_TEXT_BYTES];
@@ -98,7 +98,7 @@ static struct registry_location locate_in(struct talk *talk, const struct candid
         !dial_host_parse(address, &host) || !choose_host(talk, broker, &bound, &location, &host))
         return failure(
             talk, REGISTRY_UNUSABLE,
-            sasl_format(
+            view_format(
                 &talk->arena,
                 "the schema registry of broker %d listens on %s, which is not an address of its advertised host %s; give --schema-registry URL",
                 broker->id, address, broker->host.name));
@@ -106,10 +106,10 @@ static struct registry_location locate_in(struct talk *talk, const struct candid
     /* The name comes from the broker, and must not bring other parts of a URL with it. */
     if (strpbrk(text, "/@?#\\, ") != NULL)
         return failure(talk, REGISTRY_UNUSABLE,
-                       sasl_format(&talk->arena, "broker %d advertises the invalid host %s",
+                       view_format(&talk->arena, "broker %d advertises the invalid host %s",
                                    broker->id, host.name));
     location.url =
-        sasl_string(sasl_format(&talk->arena, "%s://%s", location.https ? "https" : "http", text));
+        view_string(view_format(&talk->arena, "%s://%s", location.https ? "https" : "http", text));
     return talk->arena.failed ? failure(talk, REGISTRY_UNUSABLE, VIEW_EMPTY) : location;
 }
 
@@ -160,7 +160,7 @@ static const char *read_settings(struct talk *talk, struct candidate *broker)
         keys[i] = view_of_string(setting_names[i]);
     struct describe_configs_request_describe_configs_resource wanted = {
         .resource_type = CONFIGS_BROKER,
-        .resource_name = sasl_format(&talk->arena, "%d", broker->id),
+        .resource_name = view_format(&talk->arena, "%d", broker->id),
         .configuration_keys.items = keys,
         .configuration_keys.count = SETTING_COUNT};
     struct describe_configs_request request = {.resources.items = &wanted, .resources.count = 1};
@@ -176,7 +176,7 @@ static const char *read_settings(struct talk *talk, struct candidate *broker)
         const configs_entry *entry = &response->results.items->configs.items[i];
         for (int k = 0; k < SETTING_COUNT; k++)
             if (view_equal(entry->name, keys[k]))
-                broker->settings[k] = sasl_copy(&talk->arena, entry->value);
+                broker->settings[k] = view_copy(&talk->arena, entry->value);
     }
     return NULL;
 }
@@ -187,7 +187,7 @@ static struct registry_location ask(struct talk *talk,
 {
     struct candidate broker = {.id = row->node_id, .host.port = (uint16_t)row->port};
     struct registry_location location = {.state = REGISTRY_ABSENT};
-    (void)snprintf(broker.host.name, sizeof(broker.host.name), "%.*s", SASL_ARG(row->host));
+    (void)snprintf(broker.host.name, sizeof(broker.host.name), "%.*s", VIEW_ARG(row->host));
     const struct dial *dial = talk_try_reach(talk, TALK_BROKER(broker.id));
     const char *problem = dial == NULL ? talk->problem : NULL;
     if (dial != NULL) note_distance(dial->fd, &broker);
@@ -199,7 +199,7 @@ static struct registry_location ask(struct talk *talk,
     if (problem != NULL && !like_kafka)
         location =
             failure(talk, REGISTRY_UNKNOWN,
-                    sasl_format(&talk->arena,
+                    view_format(&talk->arena,
                                 "could not ask broker %d whether it has a schema registry: %s",
                                 broker.id, problem));
     else if (broker.settings[ADDRESS].size > 0)
@@ -216,7 +216,7 @@ static int32_t bootstrap_index(const struct talk *talk)
             &talk->metadata->brokers.items[i];
         int32_t score = row->port != talk->boot_host.port
                             ? 0
-                            : 1 + sasl_is_ignoring_case(row->host, talk->boot_host.name);
+                            : 1 + view_is_ignoring_case(row->host, talk->boot_host.name);
         if (score <= best_score) continue;
         best = i;
         best_score = score;

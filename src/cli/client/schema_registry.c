@@ -4,8 +4,8 @@
 #include <strings.h>
 
 #include "security/sasl/sasl.h"
-#include "security/sasl/text.h"
 #include "serde/registry.h"
+#include "text/view_text.h"
 
 #define DECODED_MAX_BYTES (256u << 20)
 #define PREFIX            "schema.registry."
@@ -57,8 +57,8 @@ static const char *inherit_login(struct source *source)
     struct view token;
     if (login->mechanism == SASL_OAUTHBEARER)
         return sasl_login_token(login, &source->talk->arena, &token);
-    source->user_info = sasl_string(sasl_format(
-        &source->talk->arena, "%.*s:%.*s", SASL_ARG(login->username), SASL_ARG(login->password)));
+    source->user_info = view_string(view_format(
+        &source->talk->arena, "%.*s:%.*s", VIEW_ARG(login->username), VIEW_ARG(login->password)));
     return source->talk->arena.failed ? "out of memory" : NULL;
 }
 
@@ -159,7 +159,7 @@ struct schema_registry_found schema_registry_find(struct talk *talk, enum regist
     if (problem == NULL) return (struct schema_registry_found){REGISTRY_FOUND, serde, NULL};
     serde_free(serde);
     struct view text =
-        sasl_format(&talk->arena, "the cluster's schema registry at %s: %s", location.url, problem);
+        view_format(&talk->arena, "the cluster's schema registry at %s: %s", location.url, problem);
     return (struct schema_registry_found){REGISTRY_UNUSABLE, NULL,
-                                          talk->arena.failed ? "out of memory" : sasl_string(text)};
+                                          talk->arena.failed ? "out of memory" : view_string(text)};
 }

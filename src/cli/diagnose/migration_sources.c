@@ -9,8 +9,8 @@
 #include "core/config.h"
 #include "security/java_options.h"
 #include "security/providers.h"
-#include "security/sasl/text.h"
 #include "sys/platform/platform.h"
+#include "text/view_text.h"
 
 #define IPV4_ONLY          "java.net.preferIPv4Stack"
 #define PROCESS_FILE_BYTES (2u * 1024u * 1024u) /* Linux's usual limit on arguments. */
@@ -50,8 +50,8 @@ static uint32_t position_of(struct view text, struct view word)
 
 uint32_t migration_sources_line(const struct settings *settings, struct view message)
 {
-    if (!sasl_skip(&message, "listener ")) return 0;
-    struct view listener = sasl_until(&message, ':');
+    if (!view_skip(&message, "listener ")) return 0;
+    struct view listener = view_until(&message, ':');
     const struct property *best = NULL;
     uint32_t best_position = UINT32_MAX;
     for (uint32_t i = 0; i < settings->given.count; i++) {
@@ -59,9 +59,9 @@ uint32_t migration_sources_line(const struct settings *settings, struct view mes
         const struct config_def *def = config_resolve(CONFIG_BROKER, property->name);
         struct view rest = property->name;
         if (def == NULL) continue;
-        if (sasl_skip(&rest, "listener.name.") &&
+        if (view_skip(&rest, "listener.name.") &&
             (rest.size <= listener.size || rest.data[listener.size] != '.' ||
-             strncasecmp(sasl_string(rest), sasl_string(listener), listener.size) != 0))
+             strncasecmp(view_string(rest), view_string(listener), listener.size) != 0))
             continue;
         uint32_t position =
             MIN(position_of(message, property->name), position_of(message, config_name(def)));
@@ -78,7 +78,7 @@ uint32_t migration_sources_line(const struct settings *settings, struct view mes
 static pid_t lock_holder(struct arena *arena, const char *directory)
 {
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
-    int fd = open(sasl_string(sasl_format(arena, "%s/.lock", directory)),
+    int fd = open(view_string(view_format(arena, "%s/.lock", directory)),
                   O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0) return 0;
     bool held = fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
@@ -91,7 +91,7 @@ static struct view read_process(struct arena *arena, pid_t pid, const char *name
 {
     const char *processes = platform_directories.processes;
     if (processes == NULL) return VIEW("");
-    FILE *file = fopen(sasl_string(sasl_format(arena, "%s/%d/%s", processes, pid, name)), "re");
+    FILE *file = fopen(view_string(view_format(arena, "%s/%d/%s", processes, pid, name)), "re");
     if (file == NULL) return VIEW("");
     uint8_t *bytes = arena_take(arena, PROCESS_FILE_BYTES);
     size_t size = bytes == NULL ? 0 : fread(bytes, 1, PROCESS_FILE_BYTES, file);
@@ -104,10 +104,10 @@ static struct view read_process(struct arena *arena, pid_t pid, const char *name
 static void check_overrides(const struct settings *settings, struct view rest)
 {
     while (rest.size > 0) {
-        struct view value = sasl_until(&rest, '\0');
-        if (!sasl_skip(&value, "--override") && !sasl_skip(&value, "-override")) continue;
-        if (!sasl_skip(&value, "=")) value = sasl_until(&rest, '\0');
-        struct view name = sasl_until(&value, '=');
+        struct view value = view_until(&rest, '\0');
+        if (!view_skip(&value, "--override") && !view_skip(&value, "-override")) continue;
+        if (!view_skip(&value, "=")) value = view_until(&rest, '\0');
+        struct view name = view_until(&value, '=');
         const struct config_def *def = config_resolve(CONFIG_BROKER, name);
         const struct property *given = properties_find(&settings->given, name);
         char shown[128];
@@ -127,7 +127,7 @@ static bool is_ipv4_only(const struct java_option *options)
     struct view name, value;
     const struct java_option *option = java_options_find(options, VIEW(IPV4_ONLY));
     return option != NULL && java_options_split(option, &name, &value) &&
-           sasl_is_ignoring_case(value, "true");
+           view_is_ignoring_case(value, "true");
 }
 
 static bool has_only_ipv6(const char *host)

@@ -3,7 +3,7 @@
 #include "copy/mirror/demote.h"
 #include "copy/mirror/own_state.h"
 #include "copy/mirror/standby/remedies.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define SAVING_OPTIONS                                                                             \
     ARCHIVE_STORE_OPTIONS, COPIER_OPTIONS, SELECTION_GROUP_OPTIONS,                                \
@@ -12,13 +12,13 @@
 static void print_own_state(struct out *out, const struct mirror_topic *topic)
 {
     for (struct view list = own_state_list(topic->source); list.size > 0;) {
-        struct view name = sasl_until(&list, ',');
+        struct view name = view_until(&list, ',');
         if (view_is(name, OWN_STATE_RECORDS))
             out_text(out, "  it keeps the records that the source deletes\n");
         else if (view_is(name, OWN_STATE_GROUPS))
             out_text(out, "  it has offsets of groups that the source lacks\n");
         else
-            out_format(out, "  it keeps its own %.*s\n", SASL_ARG(name));
+            out_format(out, "  it keeps its own %.*s\n", VIEW_ARG(name));
     }
 }
 

@@ -13,10 +13,10 @@ static void print_plan(struct out *out, struct mirror *mirror)
             copy_warn(
                 mirror->job,
                 "topic \"%.*s\" stays read-only, because the source has deleted it; run `%s` or `%s`",
-                BACKUP_TEXT(topic->name),
-                remedies_here(mirror, "topic delete %.*s", BACKUP_TEXT(topic->name)),
+                VIEW_ARG(topic->name),
+                remedies_here(mirror, "topic delete %.*s", VIEW_ARG(topic->name)),
                 remedies_here(mirror, "mirror promote --without-source --topic %.*s",
-                              BACKUP_TEXT(topic->name)));
+                              VIEW_ARG(topic->name)));
         if (!promote_is_chosen(mirror, topic)) continue;
         out_escaped(out, topic->name);
         if (topic->state == MIRROR_FOLLOWING || topic->state == MIRROR_NEW)

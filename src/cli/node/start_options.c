@@ -6,7 +6,7 @@
 #include "cli/node/start.h"
 #include "core/config.h"
 #include "core/metadata/feature.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 enum cli_exit start_load_settings(struct cli *cli,
                                   struct settings_source source,
@@ -48,8 +48,8 @@ static const char *choose_cluster_id(struct cli *cli, bool *fine)
 {
     const char *id = cli_value(cli, "cluster-id");
     struct view text = view_of_string(id != NULL ? id : "any");
-    *fine = text.size < LOG_CLUSTER_ID_MAX && sasl_in_range(text, ' ', '~') &&
-            !sasl_contains(text, "\\") && config_trim(text).size == text.size;
+    *fine = text.size < LOG_CLUSTER_ID_MAX && view_in_range(text, ' ', '~') &&
+            !view_contains(text, "\\") && config_trim(text).size == text.size;
     if (!*fine)
         (void)cli_fail(
             cli, CLI_USAGE,

@@ -1,6 +1,6 @@
 /* schema_settings.c - `dohle schema level` and `dohle schema mode`. */
 #include "cli/schema/schema.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 struct setting {
     const char *name;           /* Of the command, and of its JSON member. */
@@ -27,7 +27,7 @@ static struct serde_response change(struct schema_session *session, const struct
     struct out body;
     out_init(&body, session->cli->mem);
     JSON_LINE(&body, JSON_TEXT(setting->written, value));
-    request.body = sasl_copy(session->arena, out_so_far(&body));
+    request.body = view_copy(session->arena, out_so_far(&body));
     if (body.failed || session->arena->failed) request.path = NULL;
     out_free(&body);
     return schema_call(session, request);

@@ -1,7 +1,7 @@
 /* schema_text.c - a registered schema as lines of text. See schema.h. */
 #include "cli/schema/schema.h"
-#include "security/sasl/text.h"
 #include "serde/schema.h"
+#include "text/view_text.h"
 
 #define ONE_LINE       (-1) /* In place of a depth. */
 #define LINE_NODES_MAX 16
@@ -108,7 +108,7 @@ static bool unwrap(struct view *text, const char *start, const char *end)
 {
     struct view rest = *text;
     uint32_t size = (uint32_t)strlen(end);
-    if (!sasl_skip(&rest, start) || rest.size < size ||
+    if (!view_skip(&rest, start) || rest.size < size ||
         !view_is(view_of(rest.data + rest.size - size, size), end))
         return false;
     *text = view_of(rest.data, rest.size - size);
@@ -123,8 +123,8 @@ static void put_reason(struct out *out, struct view text)
         out_text(out, "compared with version ");
     } else if (unwrap(&text, "{compatibility: '", "'}")) {
         out_text(out, "compatibility level ");
-    } else if (sasl_skip(&rest, "{errorType:'") && !sasl_contains(rest, "additionalInfo:")) {
-        (void)sasl_until(&rest, '\'');
+    } else if (view_skip(&rest, "{errorType:'") && !view_contains(rest, "additionalInfo:")) {
+        (void)view_until(&rest, '\'');
         if (!rest.null && unwrap(&rest, ", description:'", "'}")) text = rest;
     }
     out_escaped(out, text);

@@ -88,7 +88,7 @@ static struct view trimmed(const char *text)
 /* Kafka's script takes DescribeConfigs in any case, but not DESCRIBE_CONFIGS. */
 static int8_t operation_of(const struct script *script, struct view name)
 {
-    bool has_joint = sasl_contains(name, "_") || sasl_contains(name, "-");
+    bool has_joint = view_contains(name, "_") || view_contains(name, "-");
     return has_joint && script_is_destructive(script) ? 0 : acl_code(ACL_OPERATIONS, name);
 }
 
@@ -318,7 +318,7 @@ static bool is_confirmed(struct script *script, const binding *resource, struct 
     (void)fprintf(script->cli->errors, "Remove %s ACLs of %s? (y/n) ",
                   has_principals(script) ? "these" : "all", resource_text(script, resource));
     return fgets(answer, sizeof(answer), stdin) != NULL &&
-           sasl_is_ignoring_case(trimmed(answer), "y");
+           view_is_ignoring_case(trimmed(answer), "y");
 }
 
 static int remove_bindings(struct script *script, const binding *resource, struct acls filters)

@@ -102,7 +102,7 @@ static int read_entities(struct script *script, struct entities *out)
     return CLI_USAGE;
 }
 
-/* As sasl_until(), but a separator before a closing bracket does not count. */
+/* As view_until(), but a separator before a closing bracket does not count. */
 static struct view until_outside_brackets(struct view *rest, char separator)
 {
     struct view all = *rest;

@@ -139,12 +139,12 @@ static int alter_credential(struct script *script, const char *user, const confi
         credential.iterations = 0;
         return finish_credential(script, &credential, error);
     }
-    if ((sasl_skip(&credential.password, "iterations=") &&
-         !config_parse_int64(sasl_until(&credential.password, ','), &iterations)) ||
-        !sasl_skip(&credential.password, "password=") || credential.password.size == 0)
+    if ((view_skip(&credential.password, "iterations=") &&
+         !config_parse_int64(view_until(&credential.password, ','), &iterations)) ||
+        !view_skip(&credential.password, "password=") || credential.password.size == 0)
         return cli_fail(script->cli, CLI_USAGE,
                         "%.*s takes [password=TEXT] or [iterations=N,password=TEXT]",
-                        SASL_ARG(change->name));
+                        VIEW_ARG(change->name));
     if (iterations != -1 &&
         (iterations < SCRAM_ITERATIONS_MIN || iterations > SCRAM_ITERATIONS_MAX))
         return cli_fail(script->cli, CLI_USAGE, "iterations must be from %d to %d",
@@ -207,7 +207,7 @@ static int alter_quotas(struct script *script,
                                         .remove = change->config_operation == CONFIGS_DELETE};
         if (operations[i].remove ? !has_quota(before, change->name)
                                  : !config_parse_double(change->value, &operations[i].value))
-            return cli_fail(script->cli, CLI_FAILED, "the quota %.*s %s", SASL_ARG(change->name),
+            return cli_fail(script->cli, CLI_FAILED, "the quota %.*s %s", VIEW_ARG(change->name),
                             operations[i].remove ? "is not set" : "takes a number");
     }
     if (!quotas_alter(&script->talk, entity, operations, changes.count)) return CLI_FAILED;

@@ -51,7 +51,7 @@ static int32_t pass_topics(struct script *script)
     bool internal = client_config_is(&script->talk.config, "exclude.internal.topics", "false");
     if (!script_match(script, script_value(script, "include"), internal, &topics)) return -1;
     for (int32_t i = 0; i < topics.count; i++)
-        script_pass(script, "--topic=%.*s", SASL_ARG(topics.items[i]->name));
+        script_pass(script, "--topic=%.*s", VIEW_ARG(topics.items[i]->name));
     return topics.count;
 }
 

@@ -39,7 +39,7 @@ static bool take_field(struct console_producer *p,
     *out = take_until(rest, separator);
     if (!out->null || p->ignore_error) return true;
     (void)cli_fail(p->script->cli, CLI_FAILED, "line %" PRIu64 " lacks the separator \"%.*s\"",
-                   p->produce.line_number, SASL_ARG(separator));
+                   p->produce.line_number, VIEW_ARG(separator));
     return false;
 }
 
@@ -140,7 +140,7 @@ static bool read_format(struct script *script, struct console_producer *p)
     p->header_key_separator = script_property(&all, "headers.key.separator", ":");
     p->null_marker = script_property(&all, "null.marker", NULL);
     /* Kafka takes this one as a regular expression, so its callers write | as \|. */
-    if (p->headers_separator.size == 2) (void)sasl_skip(&p->headers_separator, "\\");
+    if (p->headers_separator.size == 2) (void)view_skip(&p->headers_separator, "\\");
     if (p->key_separator.size > 0 && p->headers_delimiter.size > 0 &&
         p->headers_separator.size > 0 && p->header_key_separator.size > 0)
         return true;

@@ -34,7 +34,7 @@ static bool read_type(struct formatter *formatter, const struct properties *all,
         if (name.size == 0 || view_is(name, types[i].class_name)) return true;
     }
     (void)cli_fail(script->cli, CLI_USAGE, "the deserializer %.*s is not supported",
-                   SASL_ARG(name));
+                   VIEW_ARG(name));
     cli_hint(script->cli,
              "`dohle consume` decodes records with --decode, and prints bytes with --format hex");
     return false;

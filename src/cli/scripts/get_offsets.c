@@ -22,12 +22,12 @@ static bool add_partitions(struct script *script,
                            struct view range,
                            struct offset_rows *rows)
 {
-    struct view end_text = range, first_text = sasl_until(&end_text, '-');
+    struct view end_text = range, first_text = view_until(&end_text, '-');
     struct script_topics topics;
     int64_t first = 0, end = INT32_MAX;
     if ((first_text.size > 0 && !config_parse_int64(first_text, &first)) ||
         (end_text.size > 0 && !config_parse_int64(end_text, &end))) {
-        (void)cli_fail(script->cli, CLI_USAGE, "invalid partitions \"%.*s\"", SASL_ARG(range));
+        (void)cli_fail(script->cli, CLI_USAGE, "invalid partitions \"%.*s\"", VIEW_ARG(range));
         return false;
     }
     if (first_text.size > 0 && end_text.null) end = MIN(first, INT32_MAX) + 1;
@@ -49,7 +49,7 @@ static bool select_partitions(struct script *script, struct offset_rows *rows)
                 item;
     if (rest.null) return add_partitions(script, topic, VIEW(""), rows);
     while (config_list_next(&rest, &item)) {
-        if (rules != NULL) topic = script_string(script, sasl_until(&item, ':'));
+        if (rules != NULL) topic = script_string(script, view_until(&item, ':'));
         if (!add_partitions(script, rules != NULL && *topic == '\0' ? NULL : topic,
                             item.null ? VIEW("") : item, rows))
             return false;
@@ -79,7 +79,7 @@ static int print_offsets(struct script *script)
     if (!offsets_look_up(&script->talk, &rows, time_ms)) return CLI_FAILED;
     SCRIPT_LIST(script, lines, rows.count);
     for (uint32_t i = 0; i < rows.count; i++)
-        lines[i] = (struct line){script_format(script, "%.*s-%d", SASL_ARG(rows.items[i].topic),
+        lines[i] = (struct line){script_format(script, "%.*s-%d", VIEW_ARG(rows.items[i].topic),
                                                rows.items[i].partition),
                                  &rows.items[i]};
     qsort(lines, rows.count, sizeof(*lines), compare_lines);

@@ -148,7 +148,7 @@ static bool is_inactive(struct talk *talk, const char *name)
         talk_report(
             talk, TALK_ERROR,
             "Assignments can only be reset if the group '%s' is inactive, but the current state is %.*s.",
-            name, SASL_ARG(group.state));
+            name, VIEW_ARG(group.state));
     return !active;
 }
 

@@ -109,7 +109,7 @@ static const char *assignment_text(struct script *script,
         if (i > 0 && view_equal(row[-1].topic, row->topic))
             out_format(&out, ",%d", row->partition);
         else
-            out_format(&out, "%s%.*s:%d", i > 0 ? ";" : "", SASL_ARG(row->topic), row->partition);
+            out_format(&out, "%s%.*s:%d", i > 0 ? ";" : "", VIEW_ARG(row->topic), row->partition);
     }
     const char *text = *count > 0 ? script_shown(script, out_so_far(&out)) : "-";
     out_free(&out);

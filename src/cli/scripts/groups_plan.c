@@ -14,10 +14,10 @@ struct plan_line {
 /* A field in double quotes may have commas. */
 static struct view take_field(struct view *rest)
 {
-    if (!sasl_skip(rest, "\"")) return sasl_until(rest, ',');
-    struct view field = sasl_until(rest, '"');
+    if (!view_skip(rest, "\"")) return view_until(rest, ',');
+    struct view field = view_until(rest, '"');
     if (rest->null) return VIEW_NULL;
-    return config_trim(sasl_until(rest, ',')).size == 0 ? field : VIEW_NULL;
+    return config_trim(view_until(rest, ',')).size == 0 ? field : VIEW_NULL;
 }
 
 static bool parse_line(struct view text, struct plan_line *out)
@@ -82,7 +82,7 @@ int groups_read_plan(struct script *script, const char *group, struct offset_row
     }
     for (uint32_t number = 1; !rest.null; number++) {
         struct plan_line line;
-        bool valid = parse_line(sasl_until(&rest, '\n'), &line);
+        bool valid = parse_line(view_until(&rest, '\n'), &line);
         if (valid && number == 1 && !line.group.null) has_groups = true;
         if (!valid || line.group.null == has_groups) {
             talk_report(talk, TALK_ERROR, "line %u of --from-file must be %sTOPIC,PARTITION,OFFSET",

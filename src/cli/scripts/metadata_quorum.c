@@ -8,12 +8,12 @@
 
 static const char *uuid_text(struct script *script, struct uuid id)
 {
-    return script_string(script, sasl_base64url(&script->arena, view_of(&id, sizeof(id))));
+    return script_string(script, view_base64url(&script->arena, view_of(&id, sizeof(id))));
 }
 
 static const char *address_text(struct script *script, struct view host, int32_t port)
 {
-    return script_format(script, sasl_contains(host, ":") ? "[%s]:%d" : "%s:%d",
+    return script_format(script, view_contains(host, ":") ? "[%s]:%d" : "%s:%d",
                          script_shown(script, host), port);
 }
 

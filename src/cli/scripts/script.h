@@ -8,7 +8,7 @@
 
 #include "cli/client/talk_open.h"
 #include "core/config.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 enum script_kind {
     SCRIPT_ACTION, /* Exactly one must be given, if the script has any. */

@@ -153,7 +153,7 @@ void script_await(struct script *script, struct script_check check)
 int script_fail(struct script *script, int16_t error, struct view message)
 {
     if (message.size == 0) message = view_of_string(talk_error_text(error));
-    talk_report(&script->talk, TALK_ERROR, "%.*s", SASL_ARG(message));
+    talk_report(&script->talk, TALK_ERROR, "%.*s", VIEW_ARG(message));
     return CLI_FAILED;
 }
 
@@ -197,7 +197,7 @@ bool script_match(struct script *script,
         regex == NULL ? NULL : regex_new(&script->arena, view_of_string(regex), &fault);
     if (regex != NULL && compiled == NULL) {
         talk_report(&script->talk, TALK_ERROR, "invalid regular expression \"%s\": %.*s", regex,
-                    SASL_ARG(fault));
+                    VIEW_ARG(fault));
         return false;
     }
     *out = (struct script_topics){

@@ -51,7 +51,7 @@ static struct view complete(const struct script_option *option, const char *pref
     struct view rest = config_list(view_of_string(option->names)), name;
     while (config_list_next(&rest, &name)) {
         struct view end = name;
-        if (sasl_skip(&end, prefix)) return name;
+        if (view_skip(&end, prefix)) return name;
     }
     return VIEW_NULL;
 }
@@ -243,7 +243,7 @@ void script_help(struct script *script)
                        is_word(script, option) ? ""
                        : name.size == 1        ? "-"
                                                : "--",
-                       SASL_ARG(name));
+                       VIEW_ARG(name));
         out_format(out, "%s ", values[option->kind]);
         out_column(out, HELP_COLUMN);
         if (option->kind == SCRIPT_ACTION) out_text(out, "an action");
@@ -349,7 +349,7 @@ bool script_properties(struct script *script,
     const char *path = file != NULL ? script_value(script, file) : NULL, *text;
     if (path != NULL && !read_properties(script, path, out)) return false;
     for (int at = 0; pairs != NULL && (text = script_next(script, pairs, &at)) != NULL;) {
-        struct view value = view_of_string(text), name = sasl_until(&value, '=');
+        struct view value = view_of_string(text), name = view_until(&value, '=');
         if (!value.null &&
             properties_set(out, config_trim(name), value, &script->arena) == PROPERTIES_OK)
             continue;
@@ -367,7 +367,7 @@ struct view script_property(const struct properties *all, const char *name, cons
 
 bool script_property_is_true(const struct properties *all, const char *name, bool otherwise)
 {
-    return sasl_is_ignoring_case(
+    return view_is_ignoring_case(
         config_trim(script_property(all, name, otherwise ? "true" : "false")), "true");
 }
 
@@ -377,5 +377,5 @@ void script_warn_about_unknown(struct script *script,
 {
     for (uint32_t i = 0; i < all->count; i++)
         if (!config_list_has(view_of_string(known), all->items[i].name))
-            cli_warn(script->cli, "the property %.*s has no effect", SASL_ARG(all->items[i].name));
+            cli_warn(script->cli, "the property %.*s has no effect", VIEW_ARG(all->items[i].name));
 }

@@ -35,7 +35,7 @@ char *script_format(struct script *script, const char *format, ...)
 
 char *script_string(struct script *script, struct view text)
 {
-    return script_format(script, "%.*s", SASL_ARG(text));
+    return script_format(script, "%.*s", VIEW_ARG(text));
 }
 
 /* Whether a terminal would take a part of it for a command. */

@@ -36,7 +36,7 @@ const struct script_command *scripts_find(const char *path)
     const char *slash = strrchr(path, '/'), *name = slash != NULL ? slash + 1 : path;
     for (size_t i = 0; i < ARRAY_SIZE(commands); i++) {
         struct view rest = view_of_string(name);
-        if (sasl_skip(&rest, commands[i]->name) && (rest.size == 0 || view_is(rest, ".sh")))
+        if (view_skip(&rest, commands[i]->name) && (rest.size == 0 || view_is(rest, ".sh")))
             return commands[i];
     }
     return NULL;
@@ -46,8 +46,8 @@ const struct script_command *scripts_find(const char *path)
 static const struct script_command *find_class(const char *name)
 {
     struct view rest = view_of_string(name);
-    (void)sasl_skip(&rest, "org.apache.");
-    if (!sasl_skip(&rest, "kafka.tools.") && !sasl_skip(&rest, "kafka.admin.")) return NULL;
+    (void)view_skip(&rest, "org.apache.");
+    if (!view_skip(&rest, "kafka.tools.") && !view_skip(&rest, "kafka.admin.")) return NULL;
     for (size_t i = 0; i < ARRAY_SIZE(commands); i++)
         if (commands[i]->class_name != NULL &&
             strcmp(commands[i]->class_name, strrchr(name, '.') + 1) == 0)

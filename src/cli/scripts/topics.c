@@ -49,7 +49,7 @@ static bool read_assignment(struct script *script, topics_creation *out)
         SCRIPT_LIST(script, list->broker_ids.items, item.size);
         for (int64_t id; !item.null;
              list->broker_ids.items[list->broker_ids.count++] = (int32_t)id) {
-            if (config_parse_int64(sasl_until(&item, ':'), &id) && id >= 0 && id <= INT32_MAX)
+            if (config_parse_int64(view_until(&item, ':'), &id) && id >= 0 && id <= INT32_MAX)
                 continue;
             (void)cli_fail(script->cli, CLI_USAGE,
                            "--replica-assignment takes broker ids such as 1:2,2:3");
@@ -155,7 +155,7 @@ static void keep_topic_id(struct script *script, const char *id, struct script_t
     int32_t kept = 0;
     for (int32_t i = 0; i < topics->count; i++) {
         struct view bytes = view_of(&topics->items[i]->topic_id, sizeof(struct uuid));
-        if (view_is(sasl_base64url(&script->arena, bytes), id))
+        if (view_is(view_base64url(&script->arena, bytes), id))
             topics->items[kept++] = topics->items[i];
     }
     topics->count = kept;

@@ -5,8 +5,8 @@
 #include <sys/stat.h>
 
 #include "core/config.h"
-#include "security/sasl/text.h"
 #include "sys/file.h"
+#include "text/view_text.h"
 
 #define BLANKS " \t\r\n"
 
@@ -139,14 +139,14 @@ static bool has_section(struct cli *cli, const char *path)
     arena_init(&arena, cli->mem, 0);
     if (file_read_all(path, DECLARE_TEXT_MAX_BYTES, &arena, &rest) != 0) rest = VIEW_NULL;
     while (!rest.null && !found) {
-        struct view line = sasl_until(&rest, '\n');
+        struct view line = view_until(&rest, '\n');
         while (line.size > 0 &&
                (line.data[0] >= 0x80 || strchr(BLANKS "{\"", line.data[0]) != NULL))
             line = view_of(line.data + 1, line.size - 1);
         for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
             struct view after = line;
             found |=
-                sasl_skip(&after, keys[i]) && (sasl_skip(&after, ":") || sasl_skip(&after, "\""));
+                view_skip(&after, keys[i]) && (view_skip(&after, ":") || view_skip(&after, "\""));
         }
     }
     arena_free(&arena);

@@ -3,8 +3,8 @@
 
 #include "broker/broker.h"
 #include "cli/version.h"
-#include "security/sasl/text.h"
 #include "sys/host_port.h"
+#include "text/view_text.h"
 
 #define SECURITY_SETTING "dohle.registry.security.listener.name"
 
@@ -15,7 +15,7 @@ static const struct node_listener *choose_listener(const struct settings *settin
     const struct node_listener *best = NULL;
     for (uint32_t i = 0; i < settings->listener_count; i++) {
         const struct node_listener *next = &settings->listeners[i];
-        if (next->controller || (wanted.size > 0 && !sasl_is_ignoring_case(wanted, next->name)))
+        if (next->controller || (wanted.size > 0 && !view_is_ignoring_case(wanted, next->name)))
             continue;
         if (best == NULL || next->protocol > best->protocol ||
             (next->protocol == best->protocol && best->inter_broker))

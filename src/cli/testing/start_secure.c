@@ -7,15 +7,15 @@
 
 #include "security/sasl/crypto.h"
 #include "security/sasl/scram_argument.h"
-#include "security/sasl/text.h"
 #include "text/json_writer.h"
+#include "text/view_text.h"
 
 #define USER       "test"
 #define MECHANISM  "SCRAM-SHA-256"
 #define DAY_S      (24L * 3600)
 #define VALID_DAYS 365
 
-#define TEXT(arena, ...) sasl_string(sasl_format(arena, __VA_ARGS__))
+#define TEXT(arena, ...) view_string(view_format(arena, __VA_ARGS__))
 
 struct identity {
     EVP_PKEY *key;
@@ -76,7 +76,7 @@ static const char *pem(struct arena *arena, const X509 *certificate, const EVP_P
         !BIO_read_ex(bio, text, sizeof(text), &size))
         arena->failed = true;
     BIO_free(bio);
-    return sasl_string(sasl_copy(arena, view_of(text, (uint32_t)size)));
+    return view_string(view_copy(arena, view_of(text, (uint32_t)size)));
 }
 
 static void make_settings(struct start_secure *secure, const struct identity *server)
@@ -95,7 +95,7 @@ static void make_settings(struct start_secure *secure, const struct identity *se
         "sasl.mechanism.inter.broker.protocol=PLAIN",
         TEXT(arena, "listener.name.sasl_ssl.plain.sasl.jaas.config=%s", secure->jaas),
         TEXT(arena, "delegation.token.secret.key=%s",
-             sasl_string(sasl_base64(arena, sasl_random(arena, 32)))),
+             view_string(view_base64(arena, sasl_random(arena, 32)))),
         "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         TEXT(arena, "super.users=User:%s", USER),
     };
@@ -111,7 +111,7 @@ static struct start_secure *with_password(struct arena *arena, const char *passw
     secure->format = (struct node_format){
         .credentials = secure->credentials, .credential_count = 2, .new_cluster = true};
     for (int i = 0; i < 2; i++) {
-        struct view argument = sasl_format(arena, "SCRAM-SHA-%d=[name=" USER ",password=%s]",
+        struct view argument = view_format(arena, "SCRAM-SHA-%d=[name=" USER ",password=%s]",
                                            256 << i, secure->password);
         if (scram_argument_parse(arena, argument, &secure->credentials[i]) != NULL) return NULL;
     }
@@ -130,7 +130,7 @@ struct start_secure *start_secure_adopt(struct arena *arena,
 struct start_secure *start_secure_new(struct arena *arena)
 {
     struct start_secure *secure =
-        with_password(arena, sasl_string(sasl_salt(arena, sasl_random(arena, SCRAM_SALT_BYTES))));
+        with_password(arena, view_string(sasl_salt(arena, sasl_random(arena, SCRAM_SALT_BYTES))));
     if (secure == NULL) return NULL;
     struct identity authority = {0}, server = {0};
     bool issued =
@@ -148,10 +148,10 @@ struct start_secure *start_secure_new(struct arena *arena)
 
 static enum cli_exit write_file(struct cli *cli, struct view path, const char *text)
 {
-    FILE *file = fopen(sasl_string(path), "wxe");
+    FILE *file = fopen(view_string(path), "wxe");
     bool written = file != NULL && fputs(text, file) >= 0;
     if (file != NULL && fclose(file) == 0 && written) return CLI_OK;
-    return (enum cli_exit)cli_fail(cli, CLI_FAILED, "could not write %s: %s", sasl_string(path),
+    return (enum cli_exit)cli_fail(cli, CLI_FAILED, "could not write %s: %s", view_string(path),
                                    strerror(errno));
 }
 
@@ -160,15 +160,15 @@ enum cli_exit start_secure_write(struct cli *cli,
                                  const char *directory,
                                  const char *bootstrap)
 {
-    secure->ca_path = sasl_format(secure->arena, "%s/ca.pem", directory);
-    secure->config_path = sasl_format(secure->arena, "%s/client.properties", directory);
+    secure->ca_path = view_format(secure->arena, "%s/ca.pem", directory);
+    secure->config_path = view_format(secure->arena, "%s/client.properties", directory);
     const char *config =
         TEXT(secure->arena,
              "bootstrap.servers=%s\nsecurity.protocol=SASL_SSL\n"
              "ssl.truststore.type=PEM\nssl.truststore.location=%s\nsasl.mechanism=" MECHANISM "\n"
              "sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required "
              "username=\"" USER "\" password=\"%s\";\n",
-             bootstrap, sasl_string(secure->ca_path), secure->password);
+             bootstrap, view_string(secure->ca_path), secure->password);
     if (secure->arena->failed) return (enum cli_exit)cli_fail(cli, CLI_FAILED, "out of memory");
     enum cli_exit code = write_file(cli, secure->ca_path, secure->ca);
     return code == CLI_OK ? write_file(cli, secure->config_path, config) : code;

@@ -11,7 +11,7 @@
 #include "core/tier/remote_index.h"
 #include "log/partition/epochs.h"
 #include "record/batch.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 struct history_step {
     struct restore_source *source;
@@ -94,7 +94,7 @@ static bool lacks(struct session *session, struct restore_source *source, enum t
     if (!tier_format_has(session->store.format, object) || (source->listed >> object & 1) != 0)
         return false;
     tier_format_key(session->store.format, &source->partition, &source->segment, object, key);
-    source->missing_key = sasl_string(sasl_format(&session->arena, "%s", key));
+    source->missing_key = view_string(view_format(&session->arena, "%s", key));
     return true;
 }
 
@@ -283,11 +283,11 @@ static const char *summary(struct sorting *s, struct restore_source *last)
     uuid_to_base64(last->segment.id, id);
     follow(s, last);
     struct view text =
-        sasl_format(&s->session->arena,
+        view_format(&s->session->arena,
                     "offsets %lld to %lld, leader epoch %d, last upload at %s: --history=%s",
                     (long long)s->steps[s->step_count - 1].source->segment.offset_first,
                     (long long)last->offset_end - 1, last_epoch(last), date, id);
-    return s->session->arena.failed ? "out of memory" : sasl_string(text);
+    return s->session->arena.failed ? "out of memory" : view_string(text);
 }
 
 /* Returns the last segment of the default history; NULL if there is none, or after a failure. */
@@ -309,7 +309,7 @@ bool restore_history_list(struct session *session, struct restore_source *source
     const struct restore_source *newest = sort_sources(&s);
     for (struct restore_source *c = sources; c < sources + count && !s.failed; c++)
         if (c->place == RESTORE_LAST)
-            out_format(&session->cli->out, "%.*s-%d: %s%s\n", SASL_ARG(c->partition.topic),
+            out_format(&session->cli->out, "%.*s-%d: %s%s\n", VIEW_ARG(c->partition.topic),
                        c->partition.partition, summary(&s, c), c == newest ? " (default)" : "");
     return !s.failed;
 }
@@ -331,7 +331,7 @@ bool restore_history_choose(struct session *session,
     for (size_t i = 0; i < count && !s.failed; i++)
         if (sources[i].place == RESTORE_LAST && sources[i].until < sources[i].offset_end)
             cli_warn(session->cli, "%.*s-%d: left out another history, with %s",
-                     SASL_ARG(sources->partition.topic), sources->partition.partition,
+                     VIEW_ARG(sources->partition.topic), sources->partition.partition,
                      summary(&s, &sources[i]));
     return !s.failed;
 }

@@ -5,7 +5,7 @@
 
 #include "cli/node/start.h"
 #include "io/posix/posix.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define CHECK_TIMEOUT_MS 60000
 #define RETRY_SECONDS    120
@@ -17,7 +17,7 @@ static void print_problem(void *context, const char *line, size_t size)
     struct session *session = context;
     struct view rest = view_of(line, (uint32_t)size - 1), words[4];
     for (size_t i = 0; i < ARRAY_SIZE(words); i++)
-        words[i] = sasl_until(&rest, ' ');
+        words[i] = view_until(&rest, ' ');
     if (view_is(words[2], "error"))
         (void)cli_fail(session->cli, CLI_FAILED, "%.*s", (int)rest.size, (const char *)rest.data);
     else if (view_is(words[2], "warn"))
@@ -38,7 +38,7 @@ static enum cli_exit load_settings(struct session *session)
     struct cli *cli = session->cli;
     const char *url = cli_value(cli, "tier");
     const char *set =
-        sasl_string(sasl_format(&session->arena, "dohle.tier.url=%s", url == NULL ? "" : url));
+        view_string(view_format(&session->arena, "dohle.tier.url=%s", url == NULL ? "" : url));
     struct settings_source source = {.file = cli_value(cli, "config"),
                                      .set = &set,
                                      .set_count = url != NULL,
@@ -185,7 +185,7 @@ bool session_list(struct session *session,
                   void *context)
 {
     const char *prefix =
-        sasl_string(sasl_format(&session->arena, "%s%s", session->store.format->prefix, start));
+        view_string(view_format(&session->arena, "%s%s", session->store.format->prefix, start));
     int64_t result;
     session->each = each;
     session->context = context;
@@ -238,7 +238,7 @@ enum tier_result session_describe(struct session *session,
 const char *session_location(const struct tier_options *options, struct arena *arena)
 {
     bool s3 = options->store.backend == IO_OBJECT_S3;
-    return sasl_string(sasl_format(arena, "%s://%s/%s", s3 ? "s3" : "file",
+    return view_string(view_format(arena, "%s://%s/%s", s3 ? "s3" : "file",
                                    s3 ? options->store.s3.bucket : options->store.root,
                                    options->format.prefix));
 }

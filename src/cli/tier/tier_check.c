@@ -5,8 +5,8 @@
  * no upload in progress can look like an orphan. */
 #include "cli/tier/check_compare.h"
 #include "cli/tier/check_coverage.h"
-#include "security/sasl/text.h"
 #include "text/json_writer.h"
+#include "text/view_text.h"
 #include "tier/marker.h"
 
 enum finding { MISSING, DAMAGED, ORPHANED, UNKNOWN, FINDINGS };
@@ -177,7 +177,7 @@ static enum cli_exit verify_segments(struct check *c,
         if (result != TIER_E_DAMAGED && result != TIER_E_MISSING)
             return (enum cli_exit)cli_fail(c->cli, CLI_FAILED, "could not check a segment: %s",
                                            error);
-        s->damage = sasl_string(sasl_format(&session->arena, "%s", error));
+        s->damage = view_string(view_format(&session->arena, "%s", error));
         if (session->arena.failed)
             return (enum cli_exit)cli_fail(c->cli, CLI_FAILED, "out of memory");
     }
@@ -253,7 +253,7 @@ static void conclude(struct check *c, struct extra *extra, const char *origin, i
     extra->kind = needed == REMOTE_ORPHAN_NONE ? ORPHANED : UNKNOWN;
     extra->reason = extra->kind == ORPHANED
                         ? origin
-                        : sasl_string(sasl_format(
+                        : view_string(view_format(
                               &c->session.arena,
                               "%s, but it may be the only copy of records from offset %lld on",
                               origin, (long long)needed));
@@ -367,7 +367,7 @@ static void report_segment(struct check *c, const struct catalog_segment *s)
 static void report_gap(struct check *c, const struct check_gap *gap)
 {
     char name[300], detail[160];
-    (void)snprintf(name, sizeof(name), "%.*s-%d", SASL_ARG(gap->topic), gap->partition);
+    (void)snprintf(name, sizeof(name), "%.*s-%d", VIEW_ARG(gap->topic), gap->partition);
     (void)snprintf(detail, sizeof(detail),
                    "offsets %lld to %lld cannot be read: " REMOTE_METADATA_TOPIC
                    " has no segment for them",

@@ -13,7 +13,7 @@
 #include "cli/tier/restore_log.h"
 #include "log/format/clean_shutdown.h"
 #include "log/format/meta_properties.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 struct directory {
     const char *path;
@@ -132,10 +132,10 @@ static const char *read_problem(struct restore *r,
     const char *cause = result == TIER_E_LOCAL    ? "its leader epoch checkpoint is invalid"
                         : result == TIER_E_MEMORY ? "out of memory"
                                                   : tier_cache_error(r->session.cache);
-    struct view text = sasl_format(
+    struct view text = view_format(
         &r->session.arena, "could not read the segment of %s-%d at offset %lld: %s", r->topic,
         source->partition.partition, (long long)source->segment.offset_first, cause);
-    return r->session.arena.failed ? "out of memory" : sasl_string(text);
+    return r->session.arena.failed ? "out of memory" : view_string(text);
 }
 
 static bool is_damage(enum tier_result result)
@@ -213,7 +213,7 @@ static enum cli_exit check_gaps(struct restore *r, const struct target *target)
         if (s->until == 0) continue;
         if (offset_end > 0 && s->segment.offset_first > offset_end)
             code =
-                give_up(r, sasl_string(sasl_format(
+                give_up(r, view_string(view_format(
                                &r->session.arena, "the store lacks offsets %lld to %lld of %s-%d",
                                (long long)offset_end, (long long)s->segment.offset_first - 1,
                                r->topic, partition)));
@@ -228,7 +228,7 @@ static enum cli_exit check_gaps(struct restore *r, const struct target *target)
             (first < offset_first || first >= offset_end || known_end > offset_end))
             code = give_up(
                 r,
-                sasl_string(sasl_format(
+                view_string(view_format(
                     &r->session.arena,
                     "the segment of %s-%d at offset %lld is incomplete, and no other has its records; an interrupted upload or deletion also leaves one",
                     r->topic, partition, (long long)first)));
@@ -295,7 +295,7 @@ static enum cli_exit copy_segment(struct restore *r,
     const char *problem =
         result != TIER_E_CANCELED
             ? read_problem(r, source, result)
-            : sasl_string(sasl_format(
+            : view_string(view_format(
                   &r->session.arena, "the batches of two segments of %s-%d overlap at offset %lld",
                   r->topic, source->partition.partition, (long long)log->offset_end));
     if (result != TIER_E_CANCELED && !is_damage(result)) return FAIL(r, "%s", problem);
@@ -428,7 +428,7 @@ static enum cli_exit add_target(struct restore *r,
                                 struct target ***last)
 {
     int32_t index = sources->partition.partition;
-    const char *name = sasl_string(sasl_format(&r->session.arena, "%s-%d", r->new_name, index));
+    const char *name = view_string(view_format(&r->session.arena, "%s-%d", r->new_name, index));
     const struct image_partition *partition = image_partition(r->new_topic, index);
     if (partition == NULL || image_list(partition, IMAGE_REPLICAS).count != 1)
         return FAIL(r, "%s must have exactly one replica; add the others after restoring", name);

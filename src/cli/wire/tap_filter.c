@@ -7,8 +7,8 @@
 #include "gen/envelope_request.h"
 #include "gen/fetch_request.h"
 #include "gen/request_header.h"
-#include "security/sasl/text.h"
 #include "text/frame.h"
+#include "text/view_text.h"
 
 #define HEAD_BYTES      12u /* Size, API key, version and correlation id. */
 #define INSPECTED_BYTES (1024u * 1024u)
@@ -65,7 +65,7 @@ static bool body_is_secret(uint16_t key, struct view frame, struct arena *arena)
     if (frame.size - 4 < load_be32(frame.data)) return true;
     if (key == API_FETCH) return fetches_metadata(frame, arena);
     for (size_t i = 0; i < ARRAY_SIZE(names); i++)
-        if (sasl_contains(frame, names[i])) return true;
+        if (view_contains(frame, names[i])) return true;
     return key == API_ENVELOPE &&
            (!decode(frame, arena, &envelope) || envelope.request_data.size < 2 ||
             always_secret(load_be16(envelope.request_data.data)));

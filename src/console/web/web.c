@@ -8,9 +8,9 @@
 #include "core/metadata/image.h"
 #include "net/listener.h"
 #include "net/transport/transport.h"
-#include "security/sasl/text.h"
 #include "sys/clock.h"
 #include "sys/memory.h"
+#include "text/view_text.h"
 
 #define ANONYMOUS_BODY_BYTES 8192u
 #define PARSED_BYTES         (32u * 1024u * 1024u)
@@ -143,7 +143,7 @@ static bool configure_https(struct settings *settings, struct console_options *o
     for (uint32_t i = 0; i < settings->listener_count; i++) {
         const struct node_listener *listener = &settings->listeners[i];
         if (listener->controller || !listener_uses_tls(listener->protocol)) continue;
-        int rank = sasl_is_ignoring_case(wanted, listener->name) ? 3 : 1 + !listener->inter_broker;
+        int rank = view_is_ignoring_case(wanted, listener->name) ? 3 : 1 + !listener->inter_broker;
         if (rank > best) options->tls_listener = listener->name;
         best = MAX(best, rank);
     }

@@ -1,7 +1,7 @@
 /* web_address.c - the settings of a console behind a proxy: its path, and whom it trusts. */
 #include "broker/security/authorizer.h"
 #include "console/web/web_call.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define BASE_PATH       "dohle.console.base.path"
 #define TRUSTED_PROXIES "dohle.console.trusted.proxies"
@@ -39,9 +39,9 @@ bool web_is_base_path(struct view path)
 {
     for (uint32_t i = 0; i < path.size; i++)
         if (strchr("?#\\", path.data[i]) != NULL) return false;
-    return sasl_in_range(path, '!', '~') && path.data[0] == '/' &&
-           path.size <= CONSOLE_BASE_PATH_BYTES && !sasl_contains(path, "//") &&
-           !sasl_contains(path, "/.");
+    return view_in_range(path, '!', '~') && path.data[0] == '/' &&
+           path.size <= CONSOLE_BASE_PATH_BYTES && !view_contains(path, "//") &&
+           !view_contains(path, "/.");
 }
 
 struct view web_path_of(struct view url)
@@ -62,7 +62,7 @@ static void warn_about_redirect_path(struct web *web, struct view base_path)
     settings_report(
         web->settings, SAY_WARN, properties_find(&web->settings->given, VIEW(BASE_PATH)),
         "single sign-on returns to another path, %.*s; set dohle.console.oidc.redirect.url to the console's address",
-        SASL_ARG(path));
+        VIEW_ARG(path));
 }
 
 bool web_address_configure(struct web *web, struct console_app *app)

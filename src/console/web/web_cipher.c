@@ -9,7 +9,7 @@
 
 #include "base/bytes.h"
 #include "security/sasl/crypto.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define NONCE_BYTES  12
 #define TAG_BYTES    16
@@ -96,8 +96,8 @@ bool web_cipher_decrypt(struct arena *arena,
                                     .renewal_wall_ms = (int64_t)load_be64(head.renewal_wall_ms),
                                     .renewing = head.renewing != 0};
     struct view rest = view_of(bytes + texts_at, ciphertext.size - texts_at);
-    out->user = sasl_until(&rest, '\0');
-    out->secret = sasl_until(&rest, '\0');
-    out->refresh_token = sasl_until(&rest, '\0');
+    out->user = view_until(&rest, '\0');
+    out->secret = view_until(&rest, '\0');
+    out->refresh_token = view_until(&rest, '\0');
     return !rest.null;
 }

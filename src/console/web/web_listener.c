@@ -11,9 +11,9 @@
 #include "core/config.h"
 #include "core/metadata/image.h"
 #include "net/listener.h"
-#include "security/sasl/text.h"
 #include "sys/file.h"
 #include "sys/platform/platform.h"
+#include "text/view_text.h"
 
 #define SETTING   "dohle.console.listener.name"
 #define FILE_NAME "dohle-console-listener"
@@ -29,7 +29,7 @@ static int32_t rank_of(const struct settings *settings, struct view name, int32_
 {
     struct view internal = settings_value(settings, "inter.broker.listener.name");
     return (2 * protocol) +
-           (internal.size == 0 || !sasl_is_ignoring_case(name, sasl_string(internal)));
+           (internal.size == 0 || !view_is_ignoring_case(name, view_string(internal)));
 }
 
 static void path_of(const struct settings *settings, const char *suffix, char out[PATH_MAX])
@@ -63,8 +63,8 @@ static void load(struct web *web)
     arena_init(&arena, &web->mem, 0);
     if (file_read_all(path, NODE_NAME_BYTES, &arena, &text) == 0) {
         text = config_trim(text);
-        if (sasl_in_range(text, '!', '~'))
-            (void)snprintf(web->listener, sizeof(web->listener), "%.*s", SASL_ARG(text));
+        if (view_in_range(text, '!', '~'))
+            (void)snprintf(web->listener, sizeof(web->listener), "%.*s", VIEW_ARG(text));
     }
     arena_free(&arena);
 }
@@ -75,10 +75,10 @@ static bool replace(struct web *web, struct view name, int32_t protocol)
     if (web->listener[0] != '\0')
         say(web->settings->say, SAY_WARN, SAY_IN_CONSOLE,
             "the web console has used the SASL listener %s, which is gone, and now uses %.*s; to choose another, set " SETTING,
-            web->listener, SASL_ARG(name));
+            web->listener, VIEW_ARG(name));
     web->listener[0] = '\0';
     if (has_sasl(protocol))
-        (void)snprintf(web->listener, sizeof(web->listener), "%.*s", SASL_ARG(name));
+        (void)snprintf(web->listener, sizeof(web->listener), "%.*s", VIEW_ARG(name));
     return has_sasl(protocol);
 }
 
@@ -95,7 +95,7 @@ void web_listener_configure(struct web *web)
         struct view name = view_of_string(next->name);
         int32_t rank = rank_of(settings, name, (int32_t)next->protocol);
         if (next->controller) continue;
-        if (has_sasl((int32_t)next->protocol) && sasl_is_ignoring_case(name, web->listener))
+        if (has_sasl((int32_t)next->protocol) && view_is_ignoring_case(name, web->listener))
             kept = next;
         if (rank > best_rank) best = next;
         best_rank = MAX(best_rank, rank);
@@ -122,9 +122,9 @@ const struct image_endpoint *web_listener_choose(struct web_call *call,
     for (uint32_t i = 0; i < broker->endpoint_count; i++) {
         const struct image_endpoint *next = &broker->endpoints[i];
         int32_t rank = rank_of(web->settings, next->name, next->security_protocol);
-        if (wanted.size > 0 ? sasl_is_ignoring_case(next->name, sasl_string(wanted))
+        if (wanted.size > 0 ? view_is_ignoring_case(next->name, view_string(wanted))
                             : has_sasl(next->security_protocol) &&
-                                  sasl_is_ignoring_case(next->name, web->listener))
+                                  view_is_ignoring_case(next->name, web->listener))
             return next;
         if (rank > best_rank) best = next;
         best_rank = MAX(best_rank, rank);

@@ -7,9 +7,9 @@
 #include "broker/security/authorizer.h"
 #include "console/web/web_call.h"
 #include "core/metadata/image_credentials.h"
-#include "security/sasl/text.h"
 #include "sys/clock.h"
 #include "text/json_writer.h"
+#include "text/view_text.h"
 
 struct permissions {
     struct acl_query user;
@@ -46,10 +46,10 @@ static bool read_token(struct web_call *call, struct acl_query *out)
                                      .wall_ms = clock_wall_ms()};
     if (oidc_check_listener(exchange.profile) != NULL) return false;
     arena_init(&exchange.arena, call->arena.mem, 0);
-    struct view message = sasl_format(&call->arena, "n,,\001auth=Bearer %.*s\001\001",
-                                      SASL_ARG(call->login.password));
+    struct view message = view_format(&call->arena, "n,,\001auth=Bearer %.*s\001\001",
+                                      VIEW_ARG(call->login.password));
     bool valid = sasl_step(&exchange, message) == SASL_COMPLETE;
-    if (valid) out->groups = sasl_copy(&call->arena, exchange.groups);
+    if (valid) out->groups = view_copy(&call->arena, exchange.groups);
     sasl_exchange_free(&exchange);
     return valid && !call->arena.failed;
 }
@@ -94,7 +94,7 @@ static void check_hosts(struct shard *shard, void *argument)
             image_credentials_token(node->image, call->login.username, &call->arena);
         if (token == NULL) return;
         check->user.principal_name = token->owner;
-        (void)sasl_until(&check->user.principal_name, ':');
+        (void)view_until(&check->user.principal_name, ':');
     }
     check->restricted = authorizer_address_restricts(node, check->user);
 }

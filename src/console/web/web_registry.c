@@ -11,9 +11,9 @@
 #include "net/listener.h"
 #include "net/transport/transport.h"
 #include "security/sasl/endpoint.h"
-#include "security/sasl/text.h"
 #include "sys/file.h"
 #include "sys/platform/platform.h"
+#include "text/view_text.h"
 
 #define TIMEOUT_MS 5000 /* For each URL. A shutdown waits for it. */
 #define PEM_BYTES  (1u << 20)
@@ -39,7 +39,7 @@ static void fill(struct shard *shard, void *argument)
     const struct image_endpoint *endpoint = broker != NULL ? image_endpoint(broker, name) : NULL;
     if (endpoint != NULL)
         (void)snprintf(found->advertised.name, sizeof(found->advertised.name), "%.*s",
-                       SASL_ARG(endpoint->host));
+                       VIEW_ARG(endpoint->host));
 }
 
 static bool has_sasl(const struct node_listener *listener)
@@ -53,7 +53,7 @@ static bool requires_certificate(struct web_call *call, const struct node_listen
     if (!listener_uses_tls(listener->protocol)) return false;
     struct view mode = (has_sasl(listener) ? web_listener_setting : web_setting)(
         call->web->settings, listener->name, "ssl.client.auth");
-    return sasl_is_ignoring_case(mode, "required");
+    return view_is_ignoring_case(mode, "required");
 }
 
 /* NULL if the registry will see the same principal as the brokers do, or has no ACLs. */
@@ -67,7 +67,7 @@ static const char *check_identity(struct web_call *call, const struct built_in *
     if (!has_sasl(security) && call->route.sasl && found->has_acls)
         return "the schema registry has no login, so it would apply the ACLs of ANONYMOUS instead of yours; set dohle.registry.security.listener.name to a SASL listener";
     if (has_sasl(security) && call->login.mechanism != SASL_OAUTHBEARER &&
-        sasl_contains(call->login.username, ":"))
+        view_contains(call->login.username, ":"))
         return "the schema registry cannot take a user name with a colon; log in with a delegation token";
     return NULL;
 }
@@ -139,9 +139,9 @@ static const char *set_urls(struct web_call *call,
         (void)snprintf(host.name, sizeof(host.name), "%s", loopback_of(&bound));
     dial_host_text(&host, address);
     if (!listener_uses_tls(found->listener.security.protocol)) {
-        registry->urls = sasl_format(&call->arena, "http://%s", address);
+        registry->urls = view_format(&call->arena, "http://%s", address);
         if (!is_proxied(host.name)) return NULL;
-        return sasl_string(sasl_format(
+        return view_string(view_format(
             &call->arena,
             "requests to the schema registry would go through a proxy; add %s to the node's no_proxy",
             host.name));
@@ -150,8 +150,8 @@ static const char *set_urls(struct web_call *call,
     named.port = bound.port;
     dial_host_text(&named, name);
     registry->urls = strcmp(name, address) != 0 && resolves_to(&found->advertised, &bound)
-                         ? sasl_format(&call->arena, "https://%s,https://%s", name, address)
-                         : sasl_format(&call->arena, "https://%s", address);
+                         ? view_format(&call->arena, "https://%s,https://%s", name, address)
+                         : view_format(&call->arena, "https://%s", address);
     return NULL;
 }
 
@@ -166,9 +166,9 @@ static const char *set_trust(struct web_call *call, const char *listener, struct
             used ? web_setting(call->web->settings, listener, tls_setting_name(i)) : VIEW_NULL;
     }
     if (!tls_settings_apply_java(out, &call->arena, &error))
-        return sasl_string(sasl_copy(&call->arena, view_of_string(error.text)));
+        return view_string(view_copy(&call->arena, view_of_string(error.text)));
     for (enum tls_setting i = 0; i < TLS_SETTING_COUNT; i++)
-        out->values[i] = sasl_copy(&call->arena, out->values[i]);
+        out->values[i] = view_copy(&call->arena, out->values[i]);
     return NULL;
 }
 
@@ -179,8 +179,8 @@ static const char *load_curl(struct web_call *call, struct endpoint *endpoint)
     const char *problem = endpoint_load(endpoint, &call->arena);
     pthread_mutex_unlock(&call->web->lock);
     if (problem == NULL) return NULL;
-    return sasl_string(
-        sasl_format(&call->arena, "a schema registry needs the package libcurl4: %s", problem));
+    return view_string(
+        view_format(&call->arena, "a schema registry needs the package libcurl4: %s", problem));
 }
 
 static const char *open_built_in(struct web_call *call,
@@ -198,8 +198,8 @@ static const char *open_built_in(struct web_call *call,
     if (call->login.mechanism == SASL_OAUTHBEARER)
         registry->token = call->login.password;
     else
-        registry->login = sasl_format(&call->arena, "%.*s:%.*s", SASL_ARG(call->login.username),
-                                      SASL_ARG(call->login.password));
+        registry->login = view_format(&call->arena, "%.*s:%.*s", VIEW_ARG(call->login.username),
+                                      VIEW_ARG(call->login.password));
     return call->arena.failed ? "out of memory" : problem;
 }
 
@@ -231,15 +231,15 @@ const char *web_registry_property(void *context, const char *name)
     if (registry->kind == WEB_REGISTRY_EXTERNAL) {
         for (size_t i = 0; i < ARRAY_SIZE(settings); i++)
             if (strcmp(name, settings[i] + strlen(WEB_REGISTRY_PREFIX)) == 0)
-                return sasl_string(settings_value(registry->settings, settings[i]));
+                return view_string(settings_value(registry->settings, settings[i]));
         return NULL;
     }
     assert(registry->kind == WEB_REGISTRY_BUILT_IN);
-    if (strcmp(name, "url") == 0) return sasl_string(registry->urls);
-    if (strcmp(name, "basic.auth.user.info") == 0) return sasl_string(registry->login);
-    if (strcmp(name, "bearer.auth.token") == 0) return sasl_string(registry->token);
+    if (strcmp(name, "url") == 0) return view_string(registry->urls);
+    if (strcmp(name, "basic.auth.user.info") == 0) return view_string(registry->login);
+    if (strcmp(name, "bearer.auth.token") == 0) return view_string(registry->token);
     for (enum tls_setting i = 0; i < TLS_RELOADABLE_COUNT; i++)
-        if (strcmp(name, tls_setting_name(i)) == 0) return sasl_string(registry->trust.values[i]);
+        if (strcmp(name, tls_setting_name(i)) == 0) return view_string(registry->trust.values[i]);
     return NULL;
 }
 
@@ -253,9 +253,9 @@ static struct view property(struct web_registry *registry, const char *name)
 static bool read_pem(struct web_call *call, struct view path, struct view *out)
 {
     int result =
-        path.size == 0 ? 0 : file_read_all(sasl_string(path), PEM_BYTES, &call->arena, out);
+        path.size == 0 ? 0 : file_read_all(view_string(path), PEM_BYTES, &call->arena, out);
     return result == 0 || console_fail(call->http, 500, "could not read \"%s\": %s",
-                                       sasl_string(path), strerror(-result));
+                                       view_string(path), strerror(-result));
 }
 
 static bool open_tls(struct web_call *call, struct web_registry *registry, struct endpoint *out)
@@ -283,11 +283,11 @@ static bool open_endpoint(struct web_call *call,
                              .ca = VIEW_NULL,
                              .connect_timeout_ms = TIMEOUT_MS,
                              .timeout_ms = TIMEOUT_MS,
-                             .https = sasl_is_ignoring_case(sasl_until(&urls, ':'), "https")};
-    if (login.size > 0) token = sasl_base64(&call->arena, login);
+                             .https = view_is_ignoring_case(view_until(&urls, ':'), "https")};
+    if (login.size > 0) token = view_base64(&call->arena, login);
     if (token.size > 0)
-        out->authorization = sasl_format(&call->arena, "Authorization: %s %.*s",
-                                         login.size > 0 ? "Basic" : "Bearer", SASL_ARG(token));
+        out->authorization = view_format(&call->arena, "Authorization: %s %.*s",
+                                         login.size > 0 ? "Basic" : "Bearer", VIEW_ARG(token));
     const char *problem = load_curl(call, out);
     if (problem != NULL) return console_fail(call->http, 500, "%s", problem);
     return !out->https || open_tls(call, registry, out);
@@ -306,7 +306,7 @@ static const char *send_request(struct arena *arena,
         size_t kept = size;
         while (kept > 0 && at[kept - 1] == '/')
             kept--;
-        endpoint->url = sasl_format(arena, "%.*s%s", (int)kept, at, path);
+        endpoint->url = view_format(arena, "%.*s%s", (int)kept, at, path);
         if (arena->failed) break;
         problem = endpoint_read(endpoint, arena, body);
         if (problem == NULL || *endpoint->status / 100 == 4) break;
@@ -339,10 +339,10 @@ struct json_object *web_registry_send(struct web_call *call,
         send_request(&call->arena, &endpoint, web_registry_property(registry, "url"), path, &body);
     if (problem == NULL && !web_json_fits(call, body)) problem = "the response is too complex";
     bool parsable = body.size > 0 && (problem == NULL || body.size <= UINT16_MAX);
-    struct json_object *response = parsable ? json_tokener_parse(sasl_string(body)) : NULL;
+    struct json_object *response = parsable ? json_tokener_parse(view_string(body)) : NULL;
     if (problem == NULL && response != NULL) return response;
     struct view message = web_text(response, "message");
-    if (message.size > 0) problem = sasl_string(message);
+    if (message.size > 0) problem = view_string(message);
     bool unverified = registry->kind == WEB_REGISTRY_BUILT_IN && endpoint.https && status == 0;
     /* Never 401, which would end the session. */
     console_fail(

@@ -2,9 +2,9 @@
 #include "broker/broker.h"
 #include "broker/security/token_users.h"
 #include "console/web/web_store.h"
-#include "security/sasl/text.h"
 #include "sys/clock.h"
 #include "text/json_writer.h"
+#include "text/view_text.h"
 
 #define LOGINS_MAX       2 /* At once. Slows guessing, and leaves threads for other users. */
 #define RENEWAL_RETRY_MS 3000

@@ -3,8 +3,8 @@
 #include "core/config.h"
 #include "http/address.h"
 #include "net/listener.h"
-#include "security/sasl/text.h"
 #include "text/json_writer.h"
+#include "text/view_text.h"
 
 #define CLIENT_ID     "dohle.console.oidc.client.id"
 #define CLIENT_SECRET "dohle.console.oidc.client.secret"
@@ -19,16 +19,16 @@ static bool is_console_url(struct view url)
 {
     char host[64];
     struct view path = web_path_of(url);
-    bool tls = sasl_skip(&url, "https://");
-    if (!tls && !sasl_skip(&url, "http://")) return false;
-    struct view authority = sasl_until(&url, '/');
+    bool tls = view_skip(&url, "https://");
+    if (!tls && !view_skip(&url, "http://")) return false;
+    struct view authority = view_until(&url, '/');
     if (!web_is_base_path(path) || path.data[path.size - 1] != '/' ||
-        !sasl_in_range(authority, '-', 'z') || sasl_contains(authority, "@") ||
-        sasl_contains(authority, "?"))
+        !view_in_range(authority, '-', 'z') || view_contains(authority, "@") ||
+        view_contains(authority, "?"))
         return false;
-    char end = sasl_skip(&authority, "[") ? ']' : ':';
-    struct view name = sasl_until(&authority, end);
-    (void)snprintf(host, sizeof(host), "%.*s", SASL_ARG(name));
+    char end = view_skip(&authority, "[") ? ']' : ':';
+    struct view name = view_until(&authority, end);
+    (void)snprintf(host, sizeof(host), "%.*s", VIEW_ARG(name));
     return tls || strcmp(host, "localhost") == 0 || http_is_loopback(host);
 }
 
@@ -96,10 +96,10 @@ static bool find_client(struct web_call *call, struct oidc_client *out)
 static bool is_origin_of(const char *origin, struct view url)
 {
     if (url.size < strlen(origin) ||
-        !sasl_is_ignoring_case(view_of(url.data, (uint32_t)strlen(origin)), origin))
+        !view_is_ignoring_case(view_of(url.data, (uint32_t)strlen(origin)), origin))
         return false;
     struct view rest = view_of(url.data + strlen(origin), url.size - (uint32_t)strlen(origin));
-    return sasl_skip(&rest, "/") || sasl_skip(&rest, sasl_skip(&url, "https:") ? ":443/" : ":80/");
+    return view_skip(&rest, "/") || view_skip(&rest, view_skip(&url, "https:") ? ":443/" : ":80/");
 }
 
 /* After true, the call counts as waiting for the provider until end_request(). */
@@ -109,7 +109,7 @@ static bool begin_request(struct web_call *call, struct oidc_client *client)
     if (!is_origin_of(call->http->origin, client->redirect_url))
         return console_fail(call->http, 403,
                             "for single sign-on, open the console at %.*s (" REDIRECT_URL ")",
-                            SASL_ARG(client->redirect_url));
+                            VIEW_ARG(client->redirect_url));
     if (++call->web->sso_login_count <= WEB_PROVIDER_CALLS_MAX) return true;
     call->web->sso_login_count--;
     return console_fail(call->http, 429, "too many logins at once; try again");

@@ -8,8 +8,8 @@
 #include "core/config.h"
 #include "core/metadata/image_credentials.h"
 #include "security/sasl/crypto.h"
-#include "security/sasl/text.h"
 #include "sys/clock.h"
+#include "text/view_text.h"
 
 #define RANDOM_BYTES 32U
 #define TOKEN_BYTES  (sizeof("Bearer ") - 1 + 43) /* The random bytes are in base64url. */
@@ -84,7 +84,7 @@ static uint64_t owner_of(struct web_call *call, const struct web_credentials *cr
     if (credentials->delegation_token) {
         struct token_lookup lookup = {&call->arena, name, VIEW("")};
         name = console_on_shard(call->http, 0, find_token_owner, &lookup) ? lookup.owner : VIEW("");
-        (void)sasl_skip(&name, "User:");
+        (void)view_skip(&name, "User:");
     }
     struct view hash = sasl_hash(&call->arena, SASL_SCRAM_SHA_256, name);
     return call->arena.failed ? 0 : load_be64(hash.data);
@@ -93,11 +93,11 @@ static uint64_t owner_of(struct web_call *call, const struct web_credentials *cr
 static bool create_on(struct web_call *call, struct web_session *session, int32_t node_id)
 {
     struct arena *arena = &call->arena;
-    struct view random = sasl_base64url(arena, sasl_random(arena, RANDOM_BYTES));
+    struct view random = view_base64url(arena, sasl_random(arena, RANDOM_BYTES));
     session->node_id = node_id;
     session->token = node_id == WEB_EVERY_NODE
-                         ? sasl_format(arena, "Bearer %.*s", SASL_ARG(random))
-                         : sasl_format(arena, "Bearer %.*s.%d", SASL_ARG(random), node_id);
+                         ? view_format(arena, "Bearer %.*s", VIEW_ARG(random))
+                         : view_format(arena, "Bearer %.*s.%d", VIEW_ARG(random), node_id);
     struct console_session_request request = request_for(arena, session, CONSOLE_SESSION_CREATE);
     struct console_session stored;
     request.owner = owner_of(call, &session->credentials);
@@ -116,7 +116,7 @@ static enum web_store_result parse_token(const struct web_call *call, struct web
     struct view rest = view_of_string(call->http->authorization);
     int64_t node_id;
     *out = (struct web_session){.token = rest, .node_id = WEB_EVERY_NODE};
-    if (sasl_until(&rest, '.').size != TOKEN_BYTES) return WEB_STORE_MISSING;
+    if (view_until(&rest, '.').size != TOKEN_BYTES) return WEB_STORE_MISSING;
     if (rest.null) return WEB_STORE_DONE;
     if (!config_parse_int64(rest, &node_id) || node_id < 0 || node_id > INT32_MAX)
         return WEB_STORE_MISSING;

@@ -8,8 +8,8 @@
 #include "gen/errors.h"
 #include "gen/metadata_request.h"
 #include "gen/metadata_response.h"
-#include "security/sasl/text.h"
 #include "text/json_writer.h"
+#include "text/view_text.h"
 
 #define PAGE_SUBJECTS    5000
 #define SUBJECT_BYTES    4096u
@@ -66,7 +66,7 @@ static bool authorize(struct web_call *call, struct web_registry *registry, stru
     if (!filter_readable(call, &subject, &count)) return false;
     return count == 1 ||
            console_fail(call->http, 403, "Not authorized: this needs Describe on the topic %.*s",
-                        SASL_ARG(registry_name_topic(subject)));
+                        VIEW_ARG(registry_name_topic(subject)));
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -137,11 +137,11 @@ static const char *path_of(struct web_call *call,
         out_format(&path, isalnum(c) || c == '-' || c == '_' ? "%c" : "%%%02X", c);
     }
     out_text(&path, after);
-    struct view copy = sasl_copy(&call->arena, out_so_far(&path));
+    struct view copy = view_copy(&call->arena, out_so_far(&path));
     bool complete =
         (!path.failed && !call->arena.failed) || console_fail(call->http, 500, "out of memory");
     out_free(&path);
-    return complete ? sasl_string(copy) : NULL;
+    return complete ? view_string(copy) : NULL;
 }
 
 static struct json_object *get(struct web_call *call,
@@ -237,7 +237,7 @@ static struct view schema_body(struct web_call *call)
     struct view schema = web_text(call->input, "schema");
     struct out body = {.mem = &call->http->mem};
     /* A registry takes an empty schema for the latest one. */
-    if (schema.size == 0 || strspn(sasl_string(schema), " \t\r\n") == schema.size) {
+    if (schema.size == 0 || strspn(view_string(schema), " \t\r\n") == schema.size) {
         console_fail(call->http, 400, "the schema is empty");
         return VIEW_NULL;
     }
@@ -247,7 +247,7 @@ static struct view schema_body(struct web_call *call)
     JSON_LINE(&body, JSON_STRING("schemaType", web_text(call->input, "schemaType")),
               JSON_STRING("schema", schema),
               JSON_RAW("references", view_of_string(list != NULL ? list : "")));
-    struct view copy = sasl_copy(&call->arena, out_so_far(&body));
+    struct view copy = view_copy(&call->arena, out_so_far(&body));
     bool complete = (list != NULL && !body.failed && !call->arena.failed) ||
                     console_fail(call->http, 500, "out of memory");
     out_free(&body);

@@ -70,7 +70,7 @@ static enum archive_result parsed(struct archive *archive,
         return archive_store_damaged(&archive->store, name, "has invalid content");
     (void)copy_fail(archive->job,
                     "%.*s has a format version above %d; use a later release of Dohle",
-                    BACKUP_TEXT(name), DOCUMENT_VERSION);
+                    VIEW_ARG(name), DOCUMENT_VERSION);
     return ARCHIVE_FAILED;
 }
 
@@ -218,8 +218,8 @@ enum archive_result archive_read_chunks(struct archive *archive, struct backup_o
             continue;
         }
         (void)snprintf(why, sizeof(why), "fails its checksum for offsets %lld to %lld of %.*s-%d",
-                       (long long)chunk->start, (long long)chunk->end - 1,
-                       BACKUP_TEXT(chunk->topic), (int)chunk->partition);
+                       (long long)chunk->start, (long long)chunk->end - 1, VIEW_ARG(chunk->topic),
+                       (int)chunk->partition);
         result = archive_store_damaged(&archive->store, object->name, why);
     }
     return result;

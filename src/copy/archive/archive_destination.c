@@ -316,7 +316,7 @@ bool archive_destination_open(struct archive *archive,
     if (latest == NULL) return true;
 
     out->sequence = latest->sequence;
-    (void)snprintf(out->parent, sizeof(out->parent), "%.*s", BACKUP_TEXT(latest->name));
+    (void)snprintf(out->parent, sizeof(out->parent), "%.*s", VIEW_ARG(latest->name));
     enum archive_result result = archive_read_manifest(archive, latest, &out->arena, &manifest);
     if (result == ARCHIVE_OK) result = archive_read_state(archive, &manifest, arena, state);
     if (result != ARCHIVE_OK) return result == ARCHIVE_DAMAGED && replace_lost_state(out);
@@ -324,11 +324,11 @@ bool archive_destination_open(struct archive *archive,
     out->state_crc = manifest.state_crc;
     out->review_manifest = manifest.review_manifest;
     out->held_bytes = manifest.held_bytes;
-    (void)snprintf(out->state_name, sizeof(out->state_name), "%.*s", BACKUP_TEXT(manifest.state));
+    (void)snprintf(out->state_name, sizeof(out->state_name), "%.*s", VIEW_ARG(manifest.state));
     struct view base = manifest.state_base.size > 0 ? manifest.state_base : manifest.state;
-    (void)snprintf(out->base_name, sizeof(out->base_name), "%.*s", BACKUP_TEXT(base));
+    (void)snprintf(out->base_name, sizeof(out->base_name), "%.*s", VIEW_ARG(base));
     (void)snprintf(out->oldest_data, sizeof(out->oldest_data), "%.*s",
-                   BACKUP_TEXT(manifest.oldest_data));
+                   VIEW_ARG(manifest.oldest_data));
     document_write_state(&out->state_text, state);
     arena_reset(&out->arena);
     return replace_lost_mark(archive, MIN(manifest.pruned, out->sequence));

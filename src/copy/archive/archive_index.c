@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "copy/archive/archive.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define SEQUENCE_DIGITS   12
 #define SEQUENCE_MAX      999999999999
@@ -41,8 +41,8 @@ struct view archive_confirmation_name(struct view manifest, char out[ARCHIVE_NAM
 bool archive_is_same_write(struct view first, struct view second)
 {
     const uint32_t size = SEQUENCE_DIGITS + 1 + ID_DIGITS;
-    (void)sasl_until(&first, '/');
-    (void)sasl_until(&second, '/');
+    (void)view_until(&first, '/');
+    (void)view_until(&second, '/');
     return first.size >= size && second.size >= size && memcmp(first.data, second.data, size) == 0;
 }
 
@@ -282,7 +282,7 @@ static void add_lost_entry(struct archive *archive, struct view confirmation)
     archive_entries *entries = &archive->entries;
     int64_t sequence = archive_sequence(confirmation);
     struct archive_entry *lost = backup_get(&archive->index, sizeof(*lost));
-    (void)snprintf(name, sizeof(name), "manifests%s-*", strchr(sasl_string(confirmation), '/'));
+    (void)snprintf(name, sizeof(name), "manifests%s-*", strchr(view_string(confirmation), '/'));
     *lost = (struct archive_entry){backup_copy(&archive->index, view_of_string(name)), sequence,
                                    writer_began_ms(confirmation),
                                    .is_point = sequence >= archive->pruned, .is_lost = true};

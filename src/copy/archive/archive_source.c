@@ -34,7 +34,7 @@ static bool skip_hole(struct archive_source *from, struct backup_missing hole)
     if (from->accepts_loss != NULL && from->accepts_loss(from, &lost)) return true;
     (void)copy_fail(from->archive->job,
                     "the archive is damaged: no manifest has offsets %lld to %lld of %.*s-%d",
-                    (long long)hole.start, (long long)hole.end - 1, BACKUP_TEXT(hole.topic),
+                    (long long)hole.start, (long long)hole.end - 1, VIEW_ARG(hole.topic),
                     (int)hole.partition);
     hint_at_verify(from->archive);
     return false;

@@ -63,7 +63,7 @@ static bool cover_chunks(struct archive_scan *scan,
             owner->archive.covered = chunk->end;
             if (search->oldest[0] == '\0' && chunk->size > 0)
                 (void)snprintf(search->oldest, sizeof(search->oldest), "%.*s",
-                               BACKUP_TEXT(object->name));
+                               VIEW_ARG(object->name));
         }
     return true;
 }

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "copy/archive/encryption.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define READS_MAX        (3 * ARCHIVE_READ_AHEAD) /* Manifests, states and data. */
 #define WRITES_MAX       16U
@@ -32,7 +32,7 @@ static const char *key_of(const struct archive_store *store,
                           struct view name,
                           char key[IO_OBJECT_KEY_BYTES])
 {
-    (void)snprintf(key, IO_OBJECT_KEY_BYTES, "%s%.*s", store->prefix, BACKUP_TEXT(name));
+    (void)snprintf(key, IO_OBJECT_KEY_BYTES, "%s%.*s", store->prefix, VIEW_ARG(name));
     return key;
 }
 
@@ -64,7 +64,7 @@ enum archive_result archive_store_damaged(struct archive_store *store,
                                           const char *why)
 {
     if (!store->hides_damage)
-        (void)copy_fail(store->job, "the archive is damaged: %.*s %s", BACKUP_TEXT(name), why);
+        (void)copy_fail(store->job, "the archive is damaged: %.*s %s", VIEW_ARG(name), why);
     return ARCHIVE_DAMAGED;
 }
 
@@ -294,7 +294,7 @@ static enum archive_result decrypt(struct archive_store *store,
         (void)copy_fail(
             store->job,
             "%.*s was not encrypted with this --key-file, or is damaged; another key needs a new archive",
-            BACKUP_TEXT(range.name));
+            VIEW_ARG(range.name));
         return ARCHIVE_FAILED;
     }
     uint32_t skipped = (uint32_t)MIN(range.position, (int64_t)size_bytes);
@@ -356,7 +356,7 @@ static bool encrypt_buffer(struct archive_store *store, struct view name, struct
     struct view object = encryption_encrypt(store->encryption, name, sink_view(bytes), &arena);
     sink_reset(bytes);
     if (object.null) {
-        (void)copy_fail(store->job, "could not encrypt %.*s", BACKUP_TEXT(name));
+        (void)copy_fail(store->job, "could not encrypt %.*s", VIEW_ARG(name));
         store->write_failed = true;
     } else {
         sink_put(bytes, object.data, object.size);
@@ -429,15 +429,15 @@ int archive_store_mark(struct archive_store *store,
 static const char *configure_s3(struct archive_store *store, struct view path)
 {
     const struct copy_options *options = &store->job->options;
-    struct view bucket = backup_copy(&store->arena, sasl_until(&path, '/'));
+    struct view bucket = backup_copy(&store->arena, view_until(&path, '/'));
     const char *slash = path.size == 0 || path.data[path.size - 1] == '/' ? "" : "/";
     if (bucket.size == 0 || path.size > PREFIX_BYTES_MAX)
         return "expected s3://BUCKET or s3://BUCKET/PREFIX";
     if (path.size > 0)
-        store->prefix = sasl_string(sasl_format(&store->arena, "%.*s%s", BACKUP_TEXT(path), slash));
+        store->prefix = view_string(view_format(&store->arena, "%.*s%s", VIEW_ARG(path), slash));
     store->config.backend = IO_OBJECT_S3;
     store->config.s3 = (struct io_s3_config){
-        .bucket = sasl_string(bucket),
+        .bucket = view_string(bucket),
         .endpoint = options->s3_endpoint,
         .ca_file = options->s3_ca_file,
         .sse = options->s3_sse,
@@ -465,19 +465,19 @@ static const char *configure(struct archive_store *store)
     const struct copy_options *options = &store->job->options;
     struct view path = view_of_string(store->location);
     char directory[PATH_MAX];
-    if (sasl_skip(&path, "s3://")) return configure_s3(store, path);
-    (void)sasl_skip(&path, "file://");
-    if (path.size == 0 || strstr(sasl_string(path), "://") != NULL)
+    if (view_skip(&path, "s3://")) return configure_s3(store, path);
+    (void)view_skip(&path, "file://");
+    if (path.size == 0 || strstr(view_string(path), "://") != NULL)
         return "expected a directory or s3://BUCKET/PREFIX";
-    if (is_mistyped_url(sasl_string(path))) {
+    if (is_mistyped_url(view_string(path))) {
         /* Release 0.4.0 creates archives with such names. */
-        struct view manifests = sasl_format(&store->arena, "%s/manifests", sasl_string(path));
-        if (access(sasl_string(manifests), F_OK) != 0)
+        struct view manifests = view_format(&store->arena, "%s/manifests", view_string(path));
+        if (access(view_string(manifests), F_OK) != 0)
             return "expected s3://BUCKET/PREFIX; for a directory of this name, put ./ before it";
         copy_warn(
             store->job,
             "%s is a directory on this machine; for S3, write s3://BUCKET/PREFIX, and for the directory, put ./ before it",
-            sasl_string(path));
+            view_string(path));
     }
     if (options->s3_endpoint != NULL || options->s3_ca_file != NULL || options->s3_sse != NULL ||
         options->s3_sse_kms_key_id != NULL || options->s3_instance_metadata)
@@ -485,10 +485,10 @@ static const char *configure(struct archive_store *store)
     if (path.data[0] != '/') {
         if (getcwd(directory, sizeof(directory)) == NULL)
             return "the working directory is not accessible";
-        path = sasl_format(&store->arena, "%s/%s", directory, sasl_string(path));
+        path = view_format(&store->arena, "%s/%s", directory, view_string(path));
     }
     store->config.backend = IO_OBJECT_FOLDER;
-    store->config.root = sasl_string(path);
+    store->config.root = view_string(path);
     return NULL;
 }
 

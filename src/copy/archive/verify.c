@@ -102,7 +102,7 @@ static bool is_complete(struct verify *verify, int64_t point)
             if (is_intact(verify, partition) || !complete) continue;
             (void)copy_fail(verify->scan.archive->job,
                             "restore point %lld needs a damaged or missing object for %.*s-%d",
-                            (long long)point, BACKUP_TEXT(topic->name),
+                            (long long)point, VIEW_ARG(topic->name),
                             backup_index(topic, partition));
             complete = succeeded(verify, ARCHIVE_DAMAGED);
         }

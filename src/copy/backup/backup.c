@@ -37,7 +37,7 @@ static void replace_damaged(struct backup *backup)
             copy_warn(
                 job,
                 "copying %.*s-%d again from its start, because its copy in the archive is damaged",
-                BACKUP_TEXT(topic->name), backup_index(topic, partition));
+                VIEW_ARG(topic->name), backup_index(topic, partition));
             cluster_source_new_generation(job, &backup->state, partition);
             partition->copied_end = MAX(old.end, old.copied_end);
         }
@@ -118,7 +118,7 @@ static enum copy_result copy_or_abandon(struct backup *backup)
         backup_foreach (partition, topic->partitions)
             if (renewal_abandon(partition, backup->to.sequence))
                 copy_warn(job, "could not copy %.*s-%d again, so its earlier copy is continued: %s",
-                          BACKUP_TEXT(topic->name), backup_index(topic, partition),
+                          VIEW_ARG(topic->name), backup_index(topic, partition),
                           result == COPY_RETRY ? backup->brokers.problem
                                                : "see `dohle cluster health`");
     return cluster_source_copy(&backup->from);
@@ -149,7 +149,7 @@ static enum copy_result capture_writable(struct backup *backup)
         if (backup->phase != BACKUP_UNPLANNED &&
             backup_find_topic(&coverage->point, topic->name) != NULL) {
             (void)copy_fail(job, "topic \"%.*s\" became read-only during the backup",
-                            BACKUP_TEXT(topic->name));
+                            VIEW_ARG(topic->name));
             result = COPY_FAILED;
         } else {
             coverage_add_read_only(coverage, &backup->to, topic->name);
@@ -274,7 +274,7 @@ void backup_warn_about_topics(struct backup *backup)
         if (is_due && backup_find_topic(&backup->coverage.kept, topic->name) == NULL)
             copy_warn(backup->archive->job,
                       "topic \"%.*s\" is left out, because it is being restored or mirrored",
-                      BACKUP_TEXT(topic->name));
+                      VIEW_ARG(topic->name));
     if (is_due) (void)!hidden_find(&backup->brokers, HIDDEN_FROM_BACKUP, &backup->hidden);
 }
 
@@ -317,7 +317,7 @@ bool backup_check_point(const struct backup *backup)
         if (is_damaged(topic))
             damaged = copy_fail(
                 job, "the archive's copy of topic \"%.*s\" is damaged, and was not replaced",
-                BACKUP_TEXT(topic->name));
+                VIEW_ARG(topic->name));
     if (damaged != JOB_OK)
         copy_hint(job, "back it up with --topic TOPIC, or drop it with --forget-topic TOPIC");
     backup_foreach (topic, backup->coverage.kept.topics)
@@ -325,7 +325,7 @@ bool backup_check_point(const struct backup *backup)
             outdated = copy_fail(
                 job,
                 "topic \"%.*s\" is being restored or mirrored, so the restore point has it as of %s",
-                BACKUP_TEXT(topic->name), backup_time_text(topic->kept_ms, time));
+                VIEW_ARG(topic->name), backup_time_text(topic->kept_ms, time));
     if (outdated != JOB_OK)
         copy_hint(
             job,

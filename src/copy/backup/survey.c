@@ -125,7 +125,7 @@ static enum copy_result read_epochs(struct brokers *brokers,
                 in->error_code == KAFKA_UNKNOWN_LEADER_EPOCH ||
                 in->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
                 result = brokers_later(brokers, "the new leader of %.*s-%d is not ready",
-                                       BACKUP_TEXT(topic->topic), in->partition);
+                                       VIEW_ARG(topic->topic), in->partition);
             if (in->error_code == KAFKA_NONE && in->leader_epoch == partition->last_epoch &&
                 in->end_offset >= partition->end)
                 partition->source.unbroken_epoch = leader->leader_epoch;

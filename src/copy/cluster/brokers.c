@@ -210,7 +210,7 @@ enum copy_result brokers_check(struct brokers *brokers,
     const struct kafka_error_row *row =
         &kafka_errors[error > 0 && error + 1U < kafka_error_count ? error + 1 : 0];
     if (message.size == 0) message = view_of_string(row->message);
-    (void)brokers_later(brokers, "could not %s: %.*s (%s)", what, BACKUP_TEXT(message),
+    (void)brokers_later(brokers, "could not %s: %.*s (%s)", what, VIEW_ARG(message),
                         kafka_error_name(error));
     /* The next attempt lists the offsets and topics again. */
     if (row->retriable || error == KAFKA_OFFSET_OUT_OF_RANGE || error == KAFKA_TOPIC_ALREADY_EXISTS)
@@ -225,7 +225,7 @@ enum copy_result brokers_check_rows(struct brokers *brokers, const struct offset
     backup_foreach (row, *rows)
         if (row->error != KAFKA_NONE)
             return brokers_check(brokers, row->error, VIEW_NULL, "use partition %.*s-%d",
-                                 BACKUP_TEXT(row->topic), row->partition);
+                                 VIEW_ARG(row->topic), row->partition);
     return COPY_OK;
 }
 
@@ -276,10 +276,9 @@ static enum copy_result find_configs(struct brokers *brokers,
         if (brokers->skips_denied && result->error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED)
             return COPY_OK;
         return brokers_check(brokers, result->error_code, result->error_message,
-                             "describe the configs of topic \"%.*s\"", BACKUP_TEXT(topic));
+                             "describe the configs of topic \"%.*s\"", VIEW_ARG(topic));
     }
-    return brokers_later(brokers, "the broker sent no configs for topic \"%.*s\"",
-                         BACKUP_TEXT(topic));
+    return brokers_later(brokers, "the broker sent no configs for topic \"%.*s\"", VIEW_ARG(topic));
 }
 
 enum copy_result brokers_describe(struct brokers *brokers,
@@ -366,7 +365,7 @@ enum copy_result brokers_alter(struct brokers *brokers,
         if (in->error_code != KAFKA_NONE)
             return brokers_check(brokers, in->error_code, in->error_message,
                                  "change the configs of topic \"%.*s\"",
-                                 BACKUP_TEXT(in->resource_name));
+                                 VIEW_ARG(in->resource_name));
     return COPY_OK;
 }
 
@@ -399,7 +398,7 @@ static enum copy_result wait_for_restore_id(struct brokers *brokers,
         if (!copy_sleep(brokers->job, pause_ms)) return COPY_FAILED;
     }
     return brokers_later(brokers, "broker %d has not yet seen the new configs of topic \"%.*s\"",
-                         broker, BACKUP_TEXT(topic->target));
+                         broker, VIEW_ARG(topic->target));
 }
 
 enum copy_result brokers_set_restore_id(struct brokers *brokers,

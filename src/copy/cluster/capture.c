@@ -131,7 +131,7 @@ static enum copy_result check_metadata(struct brokers *brokers, const struct bac
     if (state->cluster_id.size > 0 && !view_equal(state->cluster_id, metadata->cluster_id)) {
         (void)copy_fail(brokers->job,
                         "the archive belongs to cluster %.*s, but this is cluster %.*s",
-                        BACKUP_TEXT(state->cluster_id), BACKUP_TEXT(metadata->cluster_id));
+                        VIEW_ARG(state->cluster_id), VIEW_ARG(metadata->cluster_id));
         copy_hint(
             brokers->job,
             "check the cluster's address, or run `dohle backup create` with a new directory or prefix");
@@ -141,7 +141,7 @@ static enum copy_result check_metadata(struct brokers *brokers, const struct bac
     backup_foreach (topic, metadata->topics)
         if (is_selected(brokers, topic) && topic->partitions.count <= 0)
             return brokers_later(brokers, "topic \"%.*s\" has no partitions (%s)",
-                                 BACKUP_TEXT(topic->name), kafka_error_name(topic->error_code));
+                                 VIEW_ARG(topic->name), kafka_error_name(topic->error_code));
     return COPY_OK;
 }
 
@@ -181,7 +181,7 @@ static enum copy_result check_deletions(struct brokers *brokers, const struct ba
         (void)copy_fail(
             brokers->job,
             "this user may no longer describe topic \"%.*s\"; change its ACLs, or use --exclude-topic",
-            BACKUP_TEXT(topic->name));
+            VIEW_ARG(topic->name));
     return unlisted.topics.count > 0 ? COPY_FAILED : result;
 }
 

@@ -78,7 +78,7 @@ static enum copy_result add_group(const struct reading *at,
     if (error != KAFKA_NONE && error != KAFKA_GROUP_ID_NOT_FOUND)
         return brokers_check(at->brokers, error, VIEW_NULL,
                              "read the offsets of group \"%.*s\" (--exclude-group leaves it out)",
-                             BACKUP_TEXT(group->id));
+                             VIEW_ARG(group->id));
     if (group->offsets.count == 0) return COPY_OK;
     sort_items(group->offsets.items, group->offsets.count, sizeof(struct backup_offset),
                compare_offsets);

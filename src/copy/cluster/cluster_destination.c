@@ -47,11 +47,11 @@ static enum copy_result check_append(struct cluster_destination *to,
             /* The topic was promoted, or its leader has not yet seen the new config. */
             if (in->error_code == KAFKA_POLICY_VIOLATION && to->policy == COPY_STOP_PARTITION)
                 return brokers_later(to->brokers, "could not write to %.*s-%d: %.*s",
-                                     BACKUP_TEXT(name), in->index, BACKUP_TEXT(in->error_message));
+                                     VIEW_ARG(name), in->index, VIEW_ARG(in->error_message));
             return brokers_check(to->brokers, in->error_code, in->error_message, "write to %.*s-%d",
-                                 BACKUP_TEXT(name), in->index);
+                                 VIEW_ARG(name), in->index);
         }
-    return brokers_later(to->brokers, "the broker sent no result for %.*s-%d", BACKUP_TEXT(name),
+    return brokers_later(to->brokers, "the broker sent no result for %.*s-%d", VIEW_ARG(name),
                          append->index);
 }
 
@@ -196,7 +196,7 @@ static enum copy_result append(struct cluster_destination *to,
     if (metadata == NULL || metadata->leader_id < 0)
         return apply_policy(
             to, partition,
-            brokers_later(to->brokers, "%.*s-%d has no leader", BACKUP_TEXT(topic->target), index));
+            brokers_later(to->brokers, "%.*s-%d has no leader", VIEW_ARG(topic->target), index));
     while (rebuilt == REBUILD_MORE) {
         enum copy_result result = make_room(to, topic, index);
         if (result != COPY_OK || partition->stop != BACKUP_RUNNING) return result;
@@ -213,8 +213,7 @@ static enum copy_result append(struct cluster_destination *to,
     }
     if (rebuilt == REBUILD_DONE) return COPY_OK;
     (void)brokers_later(to->brokers, "no valid batch continues %.*s-%d at offset %lld",
-                        BACKUP_TEXT(topic->target), index,
-                        (long long)partition->destination.position);
+                        VIEW_ARG(topic->target), index, (long long)partition->destination.position);
     if (to->policy == COPY_STOP_PARTITION) return apply_policy(to, partition, COPY_RETRY);
     (void)copy_fail(to->brokers->job, "%s", to->brokers->problem);
     return COPY_FAILED;
@@ -260,7 +259,7 @@ enum copy_result cluster_destination_find_open(struct brokers *to,
             *BACKUP_ADD(arena, partition->open) =
                 (struct backup_transaction){producer->producer_id, producer->producer_epoch, false};
     return brokers_check(to, in->error_code, in->error_message, "describe the producers of %.*s-%d",
-                         BACKUP_TEXT(topic->target), index);
+                         VIEW_ARG(topic->target), index);
 }
 
 enum copy_result cluster_destination_end(struct cluster_destination *to,
@@ -341,7 +340,7 @@ enum copy_result cluster_destination_finish(struct cluster_destination *to, int6
             row->target = topic->is_tail ? 0 : partition->start;
             if (row->end != partition->destination.position)
                 return brokers_later(to->brokers, "%.*s-%d ends at offset %lld instead of %lld",
-                                     BACKUP_TEXT(row->topic), row->partition, (long long)row->end,
+                                     VIEW_ARG(row->topic), row->partition, (long long)row->end,
                                      (long long)partition->destination.position);
         }
     return cluster_destination_set_starts(to->brokers, &rows);

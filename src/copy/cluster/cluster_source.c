@@ -74,7 +74,7 @@ static void copy_again(struct cluster_source *from, const struct task *task, con
     copy_warn(
         from->brokers->job,
         "copying %.*s-%d again from its start, because %s; earlier restore points keep the old copy",
-        BACKUP_TEXT(task->topic->name), task->index, why);
+        VIEW_ARG(task->topic->name), task->index, why);
     cluster_source_new_generation(from->brokers->job, from->state, task->partition);
     task->partition->start = task->partition->end = task->log_start;
     mark_compared(task);
@@ -227,7 +227,7 @@ static enum copy_result take_records(struct cluster_source *from,
     if (span.is_corrupt)
         return brokers_later(from->brokers,
                              "the source has a corrupt batch at offset %lld of %.*s-%d",
-                             (long long)span.end, BACKUP_TEXT(task->topic->name), task->index);
+                             (long long)span.end, VIEW_ARG(task->topic->name), task->index);
     if (span.end == partition->end) return COPY_OK;
     fetch->advanced = true;
     bool compacted = span.has_gaps && is_compacted(task->topic);
@@ -237,7 +237,7 @@ static enum copy_result take_records(struct cluster_source *from,
         return brokers_later(
             from->brokers,
             "the source lacks records of %.*s-%d that the archive may have; a backup with --full drops them",
-            BACKUP_TEXT(task->topic->name), task->index);
+            VIEW_ARG(task->topic->name), task->index);
     from->met_compaction |= compacted && has_real_gaps;
     if (!compacted || !may_have_lost_tombstones(from, task)) return pass_span(from, task, &span);
     copy_again(from, task,
@@ -292,7 +292,7 @@ static enum copy_result take_topic(struct cluster_source *from,
         if (task == NULL) continue;
         enum copy_result result = brokers_check(
             from->brokers, data->error_code, VIEW_NULL, "fetch offset %lld of %.*s-%d",
-            (long long)task->partition->end, BACKUP_TEXT(task->topic->name), task->index);
+            (long long)task->partition->end, VIEW_ARG(task->topic->name), task->index);
         if (result == COPY_OK) result = take_records(from, fetch, task, data->records);
         if (result == COPY_FAILED) return result;
         task->failed = result == COPY_RETRY;
@@ -318,7 +318,7 @@ static enum copy_result take_response(struct cluster_source *from,
     if (result != COPY_OK || fetch->advanced || response->throttle_time_ms > 0) return result;
     return brokers_later(
         from->brokers, "the source sends no records at offset %lld of %.*s-%d, which ends at %lld",
-        (long long)first->partition->end, BACKUP_TEXT(first->topic->name), first->index,
+        (long long)first->partition->end, VIEW_ARG(first->topic->name), first->index,
         (long long)first->partition->source.goal);
 }
 
@@ -426,7 +426,7 @@ static void follow_log_start(struct cluster_source *from, const struct task *tas
         copy_warn(
             from->brokers->job,
             "offsets %lld to %lld of %.*s-%d are missing: the source deleted them before they were copied; back up more often, or raise its retention",
-            (long long)missing.start, (long long)missing.end - 1, BACKUP_TEXT(missing.topic),
+            (long long)missing.start, (long long)missing.end - 1, VIEW_ARG(missing.topic),
             task->index);
         if (destination->skip != NULL) destination->skip(destination, &missing);
     }

@@ -3,7 +3,7 @@
 
 #include "core/acl/acl_default.h"
 #include "gen/describe_configs_request.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define RESOURCE_BROKER 4
 
@@ -27,7 +27,7 @@ enum copy_result default_access_read(struct brokers *brokers, struct default_acc
     *out = (struct default_access){DEFAULT_ACCESS_DENY, VIEW_EMPTY, ACL_READERS_NONE};
     backup_foreach (broker, metadata->brokers) {
         struct describe_configs_request_describe_configs_resource resource = {
-            RESOURCE_BROKER, sasl_format(arena, "%d", broker->node_id),
+            RESOURCE_BROKER, view_format(arena, "%d", broker->node_id),
             .configuration_keys.items = keys, .configuration_keys.count = ARRAY_SIZE(keys)};
         struct describe_configs_request request = {.resources.items = &resource,
                                                    .resources.count = 1};

@@ -8,7 +8,7 @@
 #include "copy/cluster/default_access.h"
 #include "copy/cluster/protection.h"
 #include "gen/metadata_request.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 struct denied_topic *denied_topics_get(const denied_topics *topics, struct view name)
 {
@@ -66,12 +66,12 @@ static enum copy_result ask_all_brokers(struct brokers *to, denied_topics *topic
 static const char *problem_of(struct arena *arena, struct view caller, struct view topic)
 {
     if (caller.size == 0) caller = VIEW("User:NAME");
-    struct view text = sasl_format(
+    struct view text = view_format(
         arena,
         "the destination's ACLs hide it from this user (TOPIC_AUTHORIZATION_FAILED); log in as a super user, or run `dohle acl add '%.*s' all topic:%.*s` there and remove any ACL that denies it",
-        BACKUP_TEXT(caller), BACKUP_TEXT(topic));
+        VIEW_ARG(caller), VIEW_ARG(topic));
     if (arena->failed) backup_out_of_memory();
-    return sasl_string(text);
+    return view_string(text);
 }
 
 enum copy_result denied_topics_explain(struct brokers *to,

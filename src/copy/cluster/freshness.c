@@ -116,7 +116,7 @@ static enum copy_result compare_leaders(struct brokers *brokers, int32_t witness
             const partition_metadata *known =
                 talk_find_partition(&brokers->talk, topic->name, seen->partition_index);
             if (known == NULL || seen->leader_epoch > known->leader_epoch)
-                return brokers_later(brokers, "%.*s-%d has a new leader", BACKUP_TEXT(topic->name),
+                return brokers_later(brokers, "%.*s-%d has a new leader", VIEW_ARG(topic->name),
                                      seen->partition_index);
         }
     }

@@ -6,7 +6,7 @@
 #include "copy/selection.h"
 #include "gen/describe_groups_request.h"
 #include "gen/describe_groups_response.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define LOG_DIRS_VERSION        4
 #define DESCRIBE_GROUPS_VERSION 5
@@ -48,7 +48,7 @@ static struct view name_for(struct brokers *brokers, const char *pattern)
 {
     struct view name = view_of_string(pattern);
     if (name.size == 0 || pattern[name.size - 1] != '*') return name;
-    return sasl_format(&brokers->talk.arena, "%.*s" PROBE_SUFFIX, (int)name.size - 1, pattern);
+    return view_format(&brokers->talk.arena, "%.*s" PROBE_SUFFIX, (int)name.size - 1, pattern);
 }
 
 struct search {
@@ -125,7 +125,7 @@ static void name_topics(const struct search *search, const struct backup_state *
         copy_warn(
             job,
             "topic \"%.*s\" is not %s, because this user lacks the permission to read it; change its ACLs, or use --exclude-topic",
-            BACKUP_TEXT(hidden->topics.items[i].name),
+            VIEW_ARG(hidden->topics.items[i].name),
             search->copy == HIDDEN_FROM_BACKUP ? "backed up" : "mirrored");
     if (hidden->topics.count > HIDDEN_NAMED)
         copy_warn(job, "the same holds for %u more topics", hidden->topics.count - HIDDEN_NAMED);

@@ -6,7 +6,7 @@
 #include "base/sort.h"
 #include "copy/selection.h"
 #include "core/acl/acl_groups.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define MARKER_PRINCIPAL "User:__dohle_copy"
 
@@ -114,7 +114,7 @@ bool protection_is_excluded(const struct copy_job *job, const struct backup_acl 
         if (acl_groups_is_principal(view_of_string(*pattern)) && selection_matches(&one, name))
             return true;
     }
-    return !view_is(name, MARKER_PRINCIPAL) && sasl_skip(&name, "User:") &&
+    return !view_is(name, MARKER_PRINCIPAL) && view_skip(&name, "User:") &&
            selection_matches(&job->options.exclude_user, name);
 }
 
@@ -148,7 +148,7 @@ void protection_warn_restricted(struct copy_job *job, struct view topic)
     copy_warn(
         job,
         "topic \"%.*s\" gets ACLs of its own, because this cluster would allow everyone to use it; see `dohle acl list`",
-        BACKUP_TEXT(topic));
+        VIEW_ARG(topic));
 }
 
 void protection_warn_unknown(struct copy_job *job, struct view topic)
@@ -156,5 +156,5 @@ void protection_warn_unknown(struct copy_job *job, struct view topic)
     copy_warn(
         job,
         "topic \"%.*s\" may be open to more users than in the source, because a cluster's allow.everyone.if.no.acl.found is unknown; `dohle acl add` restricts it",
-        BACKUP_TEXT(topic));
+        VIEW_ARG(topic));
 }

@@ -47,7 +47,7 @@ static bool mirrors_another_cluster(const struct mirror *mirror)
             (void)copy_fail(
                 mirror->job,
                 "no ACLs or quotas are changed, because topic \"%.*s\" mirrors another cluster; check --from, or use --skip acls --skip quotas without --delete-extra",
-                BACKUP_TEXT(topic->name));
+                VIEW_ARG(topic->name));
             return true;
         }
     return false;
@@ -61,7 +61,7 @@ static bool refuses_deletion(const struct mirror *mirror)
             (void)copy_fail(
                 mirror->job,
                 "--delete-extra is refused, because topic \"%.*s\" is writable here; check --bootstrap, or use --exclude-topic",
-                BACKUP_TEXT(topic->name));
+                VIEW_ARG(topic->name));
             return true;
         }
     return false;

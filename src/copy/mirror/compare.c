@@ -403,7 +403,7 @@ static enum copy_result compare_all(struct comparison comparison)
              topic->state == MIRROR_FOLLOWING && i < topic->source->partitions.count; i++)
             if (!plan(&comparison, topic, (int32_t)i) && result == COPY_OK)
                 result = brokers_later(&mirror->to, "%.*s-%u has no valid offsets",
-                                       BACKUP_TEXT(topic->name), i);
+                                       VIEW_ARG(topic->name), i);
     result = copier_worse(
         result, probe_both(&comparison, &comparison.last, &comparison.source, &comparison.local));
     for (uint32_t i = 0; i < comparison.last.count; i++)
@@ -605,7 +605,7 @@ static void warn_about_scan(const struct mirror *mirror, const struct search *ra
     copy_warn(
         mirror->job,
         "reading %.*s-%d from its start in both clusters, because no checkpoint shows how far they agree",
-        BACKUP_TEXT(range->topic->name), range->index);
+        VIEW_ARG(range->topic->name), range->index);
 }
 
 enum copy_result mirror_check_rewrites(struct mirror *mirror)

@@ -122,7 +122,7 @@ static int check_protection(struct mirror *mirror)
                 "nothing was demoted: topic \"%.*s\" must be recreated, but " PROTECTED_TOPICS
                 " lists it; run `dohle cluster set " PROTECTED_TOPICS
                 "=LIST` without it, or use --exclude-topic",
-                BACKUP_TEXT(topic->name));
+                VIEW_ARG(topic->name));
     return JOB_OK;
 }
 
@@ -142,7 +142,7 @@ static bool is_selected(const struct plan *plan, const struct mirror_topic *topi
     copy_warn(
         mirror->job,
         "the earlier mirror did not select topic \"%.*s\", so it stays writable here; --topic includes it",
-        BACKUP_TEXT(topic->name));
+        VIEW_ARG(topic->name));
     return false;
 }
 
@@ -207,7 +207,7 @@ static void warn_about_own_topics(const struct mirror *mirror)
         if (is_own)
             copy_warn(mirror->job,
                       "the source does not list topic \"%.*s\", so it stays writable here",
-                      BACKUP_TEXT(local->name));
+                      VIEW_ARG(local->name));
     }
 }
 

@@ -4,7 +4,7 @@
 #include "copy/cluster/hidden_topics.h"
 #include "copy/mirror/own_state.h"
 #include "core/config.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define INSPECTION_INTERVALS 6
 #define CLOCK_SKEW_MS        60000 /* By which a broker may expire records early. */
@@ -58,7 +58,7 @@ enum mirror_choice differences_choice_of(const struct mirror_topic *topic)
 {
     enum mirror_choice choice = topic->choice;
     for (struct view kept = own_state_list(topic->local); kept.size > 0;) {
-        struct view name = sasl_until(&kept, ',');
+        struct view name = view_until(&kept, ',');
         if (config_find(CONFIG_TOPIC, name) != NULL) choice = either(choice, CHOICE_CONFIGS);
     }
     return choice;
@@ -76,7 +76,7 @@ static int64_t limit_of(struct view value)
 bool differences_raises_retention(const struct backup_topic *topic, struct backup_pair config)
 {
     return (view_is(config.name, "retention.ms") || view_is(config.name, "retention.bytes")) &&
-           limit_of(config.value) > limit_of(backup_config(topic, sasl_string(config.name)));
+           limit_of(config.value) > limit_of(backup_config(topic, view_string(config.name)));
 }
 
 /* Whether the operator has asked for a copy that starts later. */
@@ -283,7 +283,7 @@ enum copy_result differences_inspect(struct mirror *mirror)
         topic->differences |= mirror->hidden;
         if (has(topic, DIFFERENCE_OLD_RECORDS) &&
             (is_first || (topic->stored.differences & 1U << DIFFERENCE_OLD_RECORDS) == 0))
-            copy_warn(mirror->job, "topic \"%.*s\" differs: %s", BACKUP_TEXT(topic->name),
+            copy_warn(mirror->job, "topic \"%.*s\" differs: %s", VIEW_ARG(topic->name),
                       readiness_explain_differences(1U << DIFFERENCE_OLD_RECORDS));
     }
     return result;

@@ -19,7 +19,7 @@
 #include "copy/mirror/standby/remedies.h"
 #include "copy/restore/restore.h"
 #include "gen/tags/expected_offset.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define RECOMMIT_MS 600000 /* The offsets of a group without members expire. */
 #define EARLY_MS    1000   /* How long all offsets wait for other partitions. */
@@ -47,7 +47,7 @@ static void warn_about_group(struct mirror *mirror, struct view id, const char *
     uint64_t hash = map_hash(map_hash(1, id), view_of_string(reason));
     if (is_known(&mirror->groups, hash)) return;
     *BACKUP_ADD(&mirror->groups.arena, mirror->groups.known) = hash;
-    copy_warn(mirror->job, "group \"%.*s\" keeps its offsets, because %s", BACKUP_TEXT(id), reason);
+    copy_warn(mirror->job, "group \"%.*s\" keeps its offsets, because %s", VIEW_ARG(id), reason);
 }
 
 static void warn_about_wait(struct mirror *mirror, struct view id)
@@ -60,7 +60,7 @@ static void warn_about_wait(struct mirror *mirror, struct view id)
     copy_warn(
         mirror->job,
         "group offsets wait for topics that are behind or have stopped, if the group may use transactions or Kafka Streams, like \"%.*s\"; see `dohle mirror status`, and use --exclude-topic to leave a topic out",
-        BACKUP_TEXT(id));
+        VIEW_ARG(id));
     copy_hint(
         mirror->job,
         "with Read on __consumer_offsets in the source, fewer groups without transactions wait");
@@ -182,11 +182,10 @@ static bool plan_group(struct mirror *mirror,
     if (group->offsets.count == count) return true;
     warn_about_group(
         mirror, group->id,
-        sasl_string(sasl_format(
+        view_string(view_format(
             &read->arena,
             "a consumer has committed them in this cluster; to follow the source again, run `%s`, or else use --exclude-group",
-            remedies_here(mirror, "group delete-offsets %.*s --all-topics",
-                          BACKUP_TEXT(group->id)))));
+            remedies_here(mirror, "group delete-offsets %.*s --all-topics", VIEW_ARG(group->id)))));
     return false;
 }
 
@@ -200,7 +199,7 @@ static enum copy_result check_no_new_topics(struct mirror *mirror)
         if (known == NULL || !uuid_equal(known->id, topic->topic_id) ||
             known->partitions.count < (uint32_t)topic->partitions.count)
             return brokers_later(&mirror->to, "topic \"%.*s\" is not mirrored yet",
-                                 BACKUP_TEXT(topic->name));
+                                 VIEW_ARG(topic->name));
     }
     return result;
 }
@@ -384,11 +383,11 @@ static enum copy_result take_part(void *context, uint32_t index, const struct ta
         return brokers_later(
             &mirror->to,
             "the offsets of group \"%.*s\" are changing in this cluster (--exclude-group leaves it out)",
-            BACKUP_TEXT(part->group.id));
+            VIEW_ARG(part->group.id));
     default:
         return brokers_check(&mirror->to, call->error, VIEW_NULL,
                              "set the offsets of group \"%.*s\" (--exclude-group leaves it out)",
-                             BACKUP_TEXT(part->group.id));
+                             VIEW_ARG(part->group.id));
     }
 }
 

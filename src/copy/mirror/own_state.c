@@ -5,17 +5,17 @@
 #include "copy/mirror/differences.h"
 #include "copy/mirror/standby/stored_options.h"
 #include "core/config.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define LIST_PREFIX "keeps/"
 
 struct view own_state_list(const struct backup_topic *topic)
 {
     struct view rest = backup_config(topic, RESTORE_CONFIG);
-    if (!sasl_skip(&rest, RESTORE_MIRROR_PREFIX)) return VIEW_EMPTY;
+    if (!view_skip(&rest, RESTORE_MIRROR_PREFIX)) return VIEW_EMPTY;
     for (int part = 0; part < 2 && rest.size > 0; part++)
-        (void)sasl_until(&rest, '/');
-    return sasl_skip(&rest, LIST_PREFIX) ? rest : VIEW_EMPTY;
+        (void)view_until(&rest, '/');
+    return view_skip(&rest, LIST_PREFIX) ? rest : VIEW_EMPTY;
 }
 
 struct view own_state_source_id(const struct backup_topic *topic)
@@ -69,7 +69,7 @@ static bool retains_more(const struct mirror_topic *topic, struct view name)
                (!backup_has_policy(topic->local, "compact") ||
                 backup_has_policy(topic->source, "compact"));
     return differences_raises_retention(
-        topic->source, (struct backup_pair){name, backup_config(topic->local, sasl_string(name))});
+        topic->source, (struct backup_pair){name, backup_config(topic->local, view_string(name))});
 }
 
 bool own_state_keeps_config(const struct mirror_topic *topic, struct view name)
@@ -93,8 +93,8 @@ static bool was_chosen(struct mirror *mirror,
     if (own.count > 0) options = &own;
     backup_foreach (option, *options) {
         struct view value = option->value;
-        if (view_is(option->name, "topic-config") && view_equal(sasl_until(&value, '='), name) &&
-            view_equal(value, backup_config(topic->source, sasl_string(name))))
+        if (view_is(option->name, "topic-config") && view_equal(view_until(&value, '='), name) &&
+            view_equal(value, backup_config(topic->source, view_string(name))))
             return true;
     }
     return false;
@@ -102,7 +102,7 @@ static bool was_chosen(struct mirror *mirror,
 
 static struct view append(struct arena *arena, struct view list, struct view name)
 {
-    return list.size == 0 ? name : sasl_format(arena, "%.*s,%.*s", SASL_ARG(list), SASL_ARG(name));
+    return list.size == 0 ? name : view_format(arena, "%.*s,%.*s", VIEW_ARG(list), VIEW_ARG(name));
 }
 
 static struct view list_kept(struct mirror *mirror,
@@ -137,7 +137,7 @@ void own_state_decide(struct mirror *mirror,
     if (topic->has_own_groups) list = append(arena, list, VIEW(OWN_STATE_GROUPS));
     if (list.size > 0)
         backup_set(arena, &topic->source->configs, VIEW(RESTORE_CONFIG),
-                   sasl_format(arena, "%.*s/" LIST_PREFIX "%.*s",
-                               SASL_ARG(own_state_source_id(topic->source)), SASL_ARG(list)));
+                   view_format(arena, "%.*s/" LIST_PREFIX "%.*s",
+                               VIEW_ARG(own_state_source_id(topic->source)), VIEW_ARG(list)));
     if (arena->failed) backup_out_of_memory();
 }

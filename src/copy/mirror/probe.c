@@ -33,7 +33,7 @@ static int32_t make_request(struct brokers *brokers,
     const partition_metadata *metadata =
         talk_find_partition(&brokers->talk, probe->topic, probe->partition);
     if (metadata == NULL || metadata->leader_id < 0) {
-        (void)brokers_later(brokers, "%.*s-%d has no leader", BACKUP_TEXT(probe->topic),
+        (void)brokers_later(brokers, "%.*s-%d has no leader", VIEW_ARG(probe->topic),
                             probe->partition);
         return -1;
     }
@@ -99,9 +99,9 @@ static enum copy_result take_response(struct brokers *brokers,
     probe->state = PROBE_FAILED;
     if (error == KAFKA_NONE)
         return brokers_later(brokers, "the broker sends no valid batch at offset %lld of %.*s-%d",
-                             (long long)probe->offset, BACKUP_TEXT(probe->topic), probe->partition);
+                             (long long)probe->offset, VIEW_ARG(probe->topic), probe->partition);
     return brokers_check(brokers, error, VIEW_NULL, "fetch offset %lld of %.*s-%d",
-                         (long long)probe->offset, BACKUP_TEXT(probe->topic), probe->partition);
+                         (long long)probe->offset, VIEW_ARG(probe->topic), probe->partition);
 }
 
 static bool prepare(void *context, uint32_t index, struct talk_call *call)

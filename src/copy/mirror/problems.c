@@ -53,7 +53,7 @@ void mirror_print_missing(const struct mirror *mirror, const struct readiness *r
     for (uint32_t i = 0; i < readiness->count; i++) {
         const struct readiness_topic *topic = &readiness->topics[i];
         if (!topic->has_copy && topic->condition >= CONDITION_PENDING)
-            copy_warn(mirror->job, "topic \"%.*s\" is not mirrored: %s", BACKUP_TEXT(topic->name),
+            copy_warn(mirror->job, "topic \"%.*s\" is not mirrored: %s", VIEW_ARG(topic->name),
                       readiness_explain(topic->condition));
     }
     if (readiness->unnamed_count > 0)
@@ -66,11 +66,11 @@ void mirror_print_problems(struct mirror *mirror)
 {
     backup_foreach (topic, mirror->topics) {
         if (topic_problem(mirror, topic) != NULL)
-            copy_warn(mirror->job, "topic \"%.*s\" is not mirrored: %s", BACKUP_TEXT(topic->name),
+            copy_warn(mirror->job, "topic \"%.*s\" is not mirrored: %s", VIEW_ARG(topic->name),
                       topic_problem(mirror, topic));
         for (uint32_t i = 0; topic->local != NULL && i < topic->local->partitions.count; i++)
             if (stop_reason(topic, i) != NULL)
-                copy_warn(mirror->job, "%.*s-%u has stopped: %s", BACKUP_TEXT(topic->name), i,
+                copy_warn(mirror->job, "%.*s-%u has stopped: %s", VIEW_ARG(topic->name), i,
                           stop_reason(topic, i));
     }
     if (mirror->promoted_count > 0 && mirror_has_whole_cluster(mirror->job))

@@ -33,7 +33,7 @@ static bool has_new_partitions(const struct mirror *mirror)
             (int32_t)known->partitions.count >= topic->partitions.count)
             continue;
         (void)copy_fail(mirror->job, "the source has just created or extended topic \"%.*s\"",
-                        BACKUP_TEXT(topic->name));
+                        VIEW_ARG(topic->name));
         return true;
     }
     return false;
@@ -59,15 +59,15 @@ static enum copy_result check_source_ends(struct mirror *mirror, const char *adv
             (void)copy_fail(
                 mirror->job,
                 "the source still gets records: %.*s-%d ends at offset %lld there, and was copied up to %lld",
-                BACKUP_TEXT(row->topic), row->partition, (long long)row->end, (long long)end);
+                VIEW_ARG(row->topic), row->partition, (long long)row->end, (long long)end);
         else if (row->stable != end && !capabilities_lists_transactions(&mirror->from))
             (void)copy_fail(
                 mirror->job,
                 "%.*s-%d has an open transaction in the source, from offset %lld on; the source aborts it after its producer's transaction.timeout.ms",
-                BACKUP_TEXT(row->topic), row->partition, (long long)row->stable);
+                VIEW_ARG(row->topic), row->partition, (long long)row->stable);
         else if (row->stable != end)
             (void)copy_fail(mirror->job, "%.*s-%d has an open transaction in the source; see `%s`",
-                            BACKUP_TEXT(row->topic), row->partition,
+                            VIEW_ARG(row->topic), row->partition,
                             remedies_in_source(mirror, "txn list"));
         if (row->end != end || row->stable != end) result = COPY_FAILED;
     }
@@ -106,7 +106,7 @@ static bool postpone_offline(struct mirror *mirror)
     backup_foreach (topic, mirror->topics) {
         if (!has_others || !is_offline(mirror, topic)) continue;
         copy_warn(job, "topic \"%.*s\" has an offline partition, so the others are promoted first",
-                  BACKUP_TEXT(topic->name));
+                  VIEW_ARG(topic->name));
         *BACKUP_ADD(&job->arena, excluded) =
             (const char *)backup_copy(&job->arena, topic->source->name).data;
     }
@@ -220,7 +220,7 @@ void promote_warn_about_groups(struct mirror *mirror, const struct readiness *re
         latest_ms = MAX(latest_ms, mirror_synced_ms(topic));
         if (mirror_count_stopped(topic) == 0) continue;
         stopped_count++;
-        copy_warn(mirror->job, "topic \"%.*s\" has stopped partitions", BACKUP_TEXT(topic->name));
+        copy_warn(mirror->job, "topic \"%.*s\" has stopped partitions", VIEW_ARG(topic->name));
     }
     if (stopped_count == 0 && earliest_ms >= latest_ms) return;
     copy_warn(
@@ -247,7 +247,7 @@ static bool is_ready(struct mirror *mirror)
             (void)copy_fail(
                 mirror->job,
                 "topic \"%.*s\" lacks records of the source, and accepts no more copies; to go on without them, use --exclude-topic",
-                BACKUP_TEXT(topic->name));
+                VIEW_ARG(topic->name));
     }
     if (mirror->arena.failed) backup_out_of_memory();
     struct readiness_verdict verdict =
@@ -307,7 +307,7 @@ static enum copy_result abort_transactions(struct promotion *promotion,
             offsets_row_of(rows, topic->name, backup_index(topic, partition));
         if (row == NULL)
             return brokers_later(to, "topic \"%.*s\" has an offline partition; see `dohle repair`",
-                                 BACKUP_TEXT(topic->name));
+                                 VIEW_ARG(topic->name));
         if (row->target < 0) return COPY_RETRY;
         if (row->target == 0 && row->stable == row->end) continue;
         partition->end = row->end;
@@ -316,7 +316,7 @@ static enum copy_result abort_transactions(struct promotion *promotion,
         promotion->abort_count += partition->open.count;
         if (partition->open.count == 0)
             return brokers_later(to, "the transaction markers of %.*s-%d are not replicated yet",
-                                 BACKUP_TEXT(row->topic), row->partition);
+                                 VIEW_ARG(row->topic), row->partition);
     }
     return COPY_OK;
 }
@@ -377,7 +377,7 @@ static int promote_selected(struct promotion *promotion)
     if (!brokers_retry(&mirror->to, fence, promotion) ||
         !brokers_retry(&mirror->to, open_topics, promotion)) {
         backup_foreach (topic, promotion->chosen.topics)
-            copy_warn(job, "topic \"%.*s\" was not promoted", BACKUP_TEXT(topic->name));
+            copy_warn(job, "topic \"%.*s\" was not promoted", VIEW_ARG(topic->name));
         return copy_fail(job, "the promotion is not complete; the same command continues it");
     }
     if (job->options.from == NULL || brokers_retry(&mirror->to, check_source_after, mirror))

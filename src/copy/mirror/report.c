@@ -3,13 +3,13 @@
 
 #include "copy/mirror/differences.h"
 #include "copy/mirror/standby/stored_options.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 bool mirror_has_copy(const struct mirror_topic *topic)
 {
     struct view id =
         topic->local == NULL ? VIEW_EMPTY : backup_config(topic->local, RESTORE_CONFIG);
-    return sasl_skip(&id, RESTORE_MIRROR_PREFIX);
+    return view_skip(&id, RESTORE_MIRROR_PREFIX);
 }
 
 enum mirror_condition mirror_condition_of(const struct mirror *mirror,
@@ -91,9 +91,9 @@ struct mirror_report mirror_report_of(const struct mirror *mirror, char names[MI
         if (mirror_has_copy(topic)) continue;
         report.missing_count++;
         if (size + topic->name.size + sizeof("99:,") <= room)
-            size += (uint32_t)snprintf(names + size, MIRROR_NAMES_BYTES - size, "%d:%.*s,",
-                                       (int)mirror_condition_of(mirror, topic),
-                                       BACKUP_TEXT(topic->name));
+            size +=
+                (uint32_t)snprintf(names + size, MIRROR_NAMES_BYTES - size, "%d:%.*s,",
+                                   (int)mirror_condition_of(mirror, topic), VIEW_ARG(topic->name));
     }
     report.missing = view_of(names, size);
     return report;

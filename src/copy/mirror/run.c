@@ -8,7 +8,7 @@
 #include "copy/mirror/standby/leftovers.h"
 #include "copy/mirror/standby/remedies.h"
 #include "copy/mirror/standby/takeover.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define RETRY_MIN_MS       50
 #define RETRY_MAX_MS       2000
@@ -81,7 +81,7 @@ static enum copy_result sync_confirmed(struct mirror *mirror)
 {
     enum copy_result confirmed = mirror_of_source(
         mirror, freshness_confirm(&mirror->from,
-                                  sasl_string(sasl_format(
+                                  view_string(view_format(
                                       &mirror->arena, "fail over with `%s`",
                                       remedies_here(mirror, "mirror promote --without-source")))));
     return copier_worse(confirmed, mirror_sync(mirror));

@@ -16,7 +16,7 @@
 #include "core/config.h"
 #include "gen/delete_topics_request.h"
 #include "gen/delete_topics_response.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 struct set_aside {
     struct mirror *mirror;
@@ -106,7 +106,7 @@ static enum copy_result check_earlier_topics(void *context)
         (void)copy_fail(
             aside->mirror->job,
             "%s holds an earlier topic \"%.*s\"; give --set-aside a new directory or prefix",
-            aside->from.archive->location, BACKUP_TEXT(topic->name));
+            aside->from.archive->location, VIEW_ARG(topic->name));
         return COPY_FAILED;
     }
     return COPY_OK;
@@ -143,8 +143,8 @@ static int save(struct set_aside *aside, struct archive_destination *to)
 {
     struct mirror *mirror = aside->mirror;
     struct archive *archive = aside->from.archive;
-    struct view id = sasl_format(&mirror->arena, BACKUP_DIVERGED_PREFIX "%.*s",
-                                 SASL_ARG(mirror->local.cluster_id));
+    struct view id = view_format(&mirror->arena, BACKUP_DIVERGED_PREFIX "%.*s",
+                                 VIEW_ARG(mirror->local.cluster_id));
     if (to->sequence > 0 && !view_equal(aside->saved.cluster_id, id))
         return copy_fail(mirror->job,
                          "%s holds another backup; give --set-aside a new directory or prefix",
@@ -216,7 +216,7 @@ static enum copy_result check_unchanged(struct brokers *to,
         if (partition->isr_nodes.count < partition->replica_nodes.count)
             return brokers_later(
                 to, "a replica of topic \"%.*s\" is not in sync; see `dohle cluster health`",
-                BACKUP_TEXT(saved->name));
+                VIEW_ARG(saved->name));
     brokers_list_offsets(to, &rows, OFFSETS_END);
     enum copy_result result = brokers_check_rows(to, &rows);
     if (result == COPY_OK) result = brokers_read_restore_id(to, saved, &id);
@@ -227,7 +227,7 @@ static enum copy_result check_unchanged(struct brokers *to,
         unchanged = unchanged && row->end == saved->partitions.items[row->partition].end;
     return unchanged ? COPY_OK
                      : brokers_later(to, "topic \"%.*s\" has changed since it was saved",
-                                     BACKUP_TEXT(saved->name));
+                                     VIEW_ARG(saved->name));
 }
 
 static enum copy_result delete_by_id(struct brokers *to, const struct backup_topic *topic)
@@ -240,7 +240,7 @@ static enum copy_result delete_by_id(struct brokers *to, const struct backup_top
     if (response == NULL || response->responses.count != 1) return COPY_RETRY;
     return brokers_check(to, response->responses.items->error_code,
                          response->responses.items->error_message, "delete topic \"%.*s\"",
-                         BACKUP_TEXT(topic->name));
+                         VIEW_ARG(topic->name));
 }
 
 /* A running mirror, or a client, may have created the topic first. */
@@ -254,7 +254,7 @@ static enum copy_result check_successor(struct brokers *to, struct backup_topic 
         return brokers_set_restore_id(to, &one, backup_config(kept, RESTORE_CONFIG));
     (void)copy_fail(to->job,
                     "a client has created topic \"%.*s\" again; stop this cluster's applications",
-                    BACKUP_TEXT(kept->name));
+                    VIEW_ARG(kept->name));
     return COPY_FAILED;
 }
 
@@ -280,7 +280,7 @@ static enum copy_result replace_topic(struct mirror *mirror,
     if (result == COPY_OK && !kept->exists) result = restore_create_topic(to, &mirror->arena, kept);
     return result != COPY_OK ? result
                              : brokers_later(to, "the new topic \"%.*s\" is not listed yet",
-                                             BACKUP_TEXT(kept->name));
+                                             VIEW_ARG(kept->name));
 }
 
 static enum copy_result replace_topics(void *context)

@@ -29,12 +29,12 @@ static void take_span(const struct reading *reading,
     struct streams *streams = reading->streams;
     if (span->is_corrupt) {
         streams_fail(streams, partition, "the source has a corrupt batch at offset %lld of %.*s-%d",
-                     (long long)span->end, BACKUP_TEXT(partition->topic->name), partition->index);
+                     (long long)span->end, VIEW_ARG(partition->topic->name), partition->index);
         return;
     }
     if (span->has_gaps && may_have_lost_tombstones(streams, partition)) {
         streams_fail(streams, partition, "%.*s-%d was compacted before it was copied",
-                     BACKUP_TEXT(partition->topic->name), partition->index);
+                     VIEW_ARG(partition->topic->name), partition->index);
         streams_stop(partition, BACKUP_LOST_TOMBSTONES);
         return;
     }
@@ -65,7 +65,7 @@ static bool take_partition(const struct reading *reading,
     }
     if (in->high_watermark < partition->copy.end) {
         streams_fail(streams, partition, "%.*s-%d does not continue its copy at offset %lld",
-                     BACKUP_TEXT(partition->topic->name), partition->index,
+                     VIEW_ARG(partition->topic->name), partition->index,
                      (long long)partition->copy.end);
         return true;
     }
@@ -135,7 +135,7 @@ static void end_backlog_fetch(const struct reading *reading, const struct fetch_
         struct stream_partition *first = container_of(waiting->next, struct stream_partition, link);
         streams_fail(reading->streams, first,
                      "the source sends no records at offset %lld of %.*s-%d, which ends at %lld",
-                     (long long)first->copy.end, BACKUP_TEXT(first->topic->name), first->index,
+                     (long long)first->copy.end, VIEW_ARG(first->topic->name), first->index,
                      (long long)first->latest.end);
     }
     list_foreach (link, waiting)

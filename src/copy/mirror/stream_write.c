@@ -129,8 +129,7 @@ void stream_write(struct streams *streams,
     sink_free(&sink);
     if (result == REBUILD_INVALID)
         streams_fail(streams, partition, "no valid batch continues %.*s-%d at offset %lld",
-                     BACKUP_TEXT(append.topic), append.index,
-                     (long long)copy->destination.position);
+                     VIEW_ARG(append.topic), append.index, (long long)copy->destination.position);
 }
 
 /* ---- requests -------------------------------------------------------------------------------- */
@@ -210,8 +209,8 @@ static void take_result(struct streams *streams,
                           (struct stream_error){BROKERS_DESTINATION, append->result->error_code,
                                                 append->result->error_message});
     else
-        streams_fail(streams, partition, "could not write to %.*s-%d: %s",
-                     BACKUP_TEXT(append->topic), append->index,
+        streams_fail(streams, partition, "could not write to %.*s-%d: %s", VIEW_ARG(append->topic),
+                     append->index,
                      request->call.response == NULL ? request->call.problem
                                                     : "the broker sent no result");
 }

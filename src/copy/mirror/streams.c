@@ -72,7 +72,7 @@ void streams_start(struct streams *streams,
     assert(compared->stop == BACKUP_RUNNING);
     if (source == NULL || local == NULL || source->leader_id < 0 || local->leader_id < 0 ||
         partition->append_count > 0) {
-        streams_fail(streams, partition, "%.*s-%d has %s", BACKUP_TEXT(topic->target),
+        streams_fail(streams, partition, "%.*s-%d has %s", VIEW_ARG(topic->target),
                      partition->index,
                      partition->append_count > 0 ? "a write without a response" : "no leader");
         return;
@@ -123,11 +123,11 @@ void streams_fail_with(struct streams *streams,
     if (error.cluster == BROKERS_SOURCE)
         (void)snprintf(text, sizeof(text),
                        "source cluster: could not fetch offset %lld of %.*s-%d: %.*s (%s)",
-                       (long long)partition->copy.end, BACKUP_TEXT(topic->name), partition->index,
-                       BACKUP_TEXT(error.message), kafka_error_name(error.code));
+                       (long long)partition->copy.end, VIEW_ARG(topic->name), partition->index,
+                       VIEW_ARG(error.message), kafka_error_name(error.code));
     else
         (void)snprintf(text, sizeof(text), "could not write to %.*s-%d: %.*s (%s)",
-                       BACKUP_TEXT(topic->target), partition->index, BACKUP_TEXT(error.message),
+                       VIEW_ARG(topic->target), partition->index, VIEW_ARG(error.message),
                        kafka_error_name(error.code));
     /* The next survey finds deleted records, another mirror's writes and a promotion. */
     if (talk_is_retriable(error.code) || error.code == KAFKA_OFFSET_OUT_OF_RANGE ||
@@ -139,7 +139,7 @@ void streams_fail_with(struct streams *streams,
         (void)copy_fail(streams->to->job, "%s", text);
         copy_hint(streams->to->job,
                   "the other topics are still copied; --exclude-topic %.*s leaves this one out",
-                  BACKUP_TEXT(topic->name));
+                  VIEW_ARG(topic->name));
     }
     topic->refused_round = streams->round.number;
     partition->was_refused = true;

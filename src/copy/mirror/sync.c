@@ -17,7 +17,7 @@ static void warn_about_gap(const struct mirror *mirror, struct backup_missing ga
     copy_warn(
         mirror->job,
         "offsets %lld to %lld of %.*s-%d are missing: the source deleted them before they were copied; if its retention did that, raise it",
-        (long long)gap.start, (long long)gap.end - 1, BACKUP_TEXT(gap.topic), (int)gap.partition);
+        (long long)gap.start, (long long)gap.end - 1, VIEW_ARG(gap.topic), (int)gap.partition);
 }
 
 /* The offsets that the source has deleted may have had the markers of open transactions. Those
@@ -159,7 +159,7 @@ static enum copy_result prepare_partition(struct mirror *mirror,
         copy_warn(
             mirror->job,
             "a copied batch of %.*s-%d cannot be compared with the source, so a truncation %sthere would go unnoticed",
-            BACKUP_TEXT(topic->name), index, mirror_lacks_id(topic) ? "or a recreated topic " : "");
+            VIEW_ARG(topic->name), index, mirror_lacks_id(topic) ? "or a recreated topic " : "");
     return result;
 }
 

@@ -10,7 +10,7 @@
 #include "gen/offset_for_leader_epoch_request.h"
 #include "gen/offset_for_leader_epoch_response.h"
 #include "gen/tags/log_position.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define TAILS_MAX            600U /* Their order fits into a config's 32,767 bytes. */
 #define DEBUGGING_REPLICA_ID (-2)
@@ -67,7 +67,7 @@ static enum copy_result ask_replicas(struct brokers *to, struct view name, repli
     const topic_metadata *topic = talk_find_topic(&to->talk, name);
     uint32_t count = 0;
     *out = (replica_ends){0};
-    if (topic == NULL) return brokers_later(to, "topic \"%.*s\" is not listed", BACKUP_TEXT(name));
+    if (topic == NULL) return brokers_later(to, "topic \"%.*s\" is not listed", VIEW_ARG(name));
     backup_foreach (partition, topic->partitions)
         count += (uint32_t)partition->replica_nodes.count;
     backup_foreach (broker, to->talk.metadata->brokers)
@@ -75,7 +75,7 @@ static enum copy_result ask_replicas(struct brokers *to, struct view name, repli
     if (out->count == count) return COPY_OK;
     return brokers_later(to,
                          "a replica of topic \"%.*s\" is not in sync; see `dohle cluster health`",
-                         BACKUP_TEXT(name));
+                         VIEW_ARG(name));
 }
 
 /* ---- the plan -------------------------------------------------------------------------------- */
@@ -180,8 +180,8 @@ static enum copy_result store_order(struct mirror *mirror,
                                     const struct tail_order *order)
 {
     struct backup_state one = {.topics.items = &topic, .topics.count = 1};
-    struct view id = sasl_format(&mirror->to.talk.arena, TAIL_ORDER_PREFIX "%s/%d/%.*s", stage,
-                                 order->leader_epoch, SASL_ARG(order->tails));
+    struct view id = view_format(&mirror->to.talk.arena, TAIL_ORDER_PREFIX "%s/%d/%.*s", stage,
+                                 order->leader_epoch, VIEW_ARG(order->tails));
     if (mirror->to.talk.arena.failed) backup_out_of_memory();
     return brokers_set_restore_id(&mirror->to, &one, id);
 }
@@ -198,7 +198,7 @@ static enum copy_result check_saved(struct brokers *to, const struct backup_topi
         else if ((uint32_t)replica->partition >= saved->partitions.count ||
                  replica->position.end > saved->partitions.items[replica->partition].end)
             result = brokers_later(to, "topic \"%.*s\" has changed since it was saved",
-                                   BACKUP_TEXT(saved->name));
+                                   VIEW_ARG(saved->name));
     }
     return result;
 }
@@ -216,7 +216,7 @@ static enum copy_result give_order(struct mirror *mirror,
         int32_t index = backup_index(saved, partition);
         int64_t first = first_offset(topic, (uint32_t)index);
         if (first >= partition->end) continue;
-        out->tails = sasl_format(arena, "%.*s%s%d:%lld:%lld", SASL_ARG(out->tails),
+        out->tails = view_format(arena, "%.*s%s%d:%lld:%lld", VIEW_ARG(out->tails),
                                  out->tails.size > 0 ? "," : "", index, (long long)first,
                                  (long long)partition->end);
     }
@@ -236,7 +236,7 @@ static enum copy_result await_replicas(struct brokers *to,
             result = brokers_later(
                 to,
                 "broker %d has not truncated %.*s-%d yet; see its log, or give up with `dohle mirror promote --without-source`",
-                replica->broker, BACKUP_TEXT(name), replica->partition);
+                replica->broker, VIEW_ARG(name), replica->partition);
     return result;
 }
 
@@ -266,11 +266,11 @@ static enum copy_result lower_offsets(struct mirror *mirror,
             copy_warn(
                 mirror->job,
                 "group \"%.*s\" has members, so it keeps offsets of diverged records; stop them, and run `dohle group delete-offsets GROUP --topic %.*s`",
-                BACKUP_TEXT(group->id), BACKUP_TEXT(topic->name));
+                VIEW_ARG(group->id), VIEW_ARG(topic->name));
         else
             result = copier_worse(result, brokers_check(&mirror->to, error, VIEW_NULL,
                                                         "lower the offsets of group \"%.*s\"",
-                                                        BACKUP_TEXT(group->id)));
+                                                        VIEW_ARG(group->id)));
     }
     return result;
 }
@@ -321,7 +321,7 @@ static enum copy_result remove_tails(struct mirror *mirror,
         result = give_order(mirror, topic, saved, &order);
     else if (!tail_order_parse(id, &order))
         return brokers_later(to, "topic \"%.*s\" has changed since it was saved",
-                             BACKUP_TEXT(topic->name));
+                             VIEW_ARG(topic->name));
     if (result != COPY_OK) return result;
     raised.source_epoch = order.leader_epoch - COPY_RANGE_EPOCHS;
     result = store_order(mirror, raised, "truncating", &order);

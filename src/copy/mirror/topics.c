@@ -10,7 +10,7 @@
 #include "copy/restore/restore.h"
 #include "gen/create_partitions_request.h"
 #include "gen/create_partitions_response.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 static enum mirror_state state_of(const struct backup_topic *source,
                                   const struct backup_topic *local)
@@ -18,9 +18,9 @@ static enum mirror_state state_of(const struct backup_topic *source,
     if (local == NULL) return source == NULL ? MIRROR_CHAINED : MIRROR_NEW;
     struct view id = backup_config(local, RESTORE_CONFIG);
     struct view rest = id;
-    if (!sasl_skip(&rest, RESTORE_MIRROR_PREFIX)) return MIRROR_CONFLICT;
+    if (!view_skip(&rest, RESTORE_MIRROR_PREFIX)) return MIRROR_CONFLICT;
     if (view_is(id, MIRROR_PROMOTING_ID)) return MIRROR_PROMOTING;
-    if (view_is(sasl_until(&rest, '/'), "demoting")) return MIRROR_DEMOTING;
+    if (view_is(view_until(&rest, '/'), "demoting")) return MIRROR_DEMOTING;
     if (source == NULL) return MIRROR_NO_SOURCE;
     if (!view_equal(id, backup_config(source, RESTORE_CONFIG))) return MIRROR_RECREATED;
     return local->partitions.count < source->partitions.count ? MIRROR_NEW : MIRROR_FOLLOWING;
@@ -29,8 +29,8 @@ static enum mirror_state state_of(const struct backup_topic *source,
 bool mirror_is_copy_from(const struct backup_topic *topic, const struct backup_state *cluster)
 {
     struct view id = backup_config(topic, RESTORE_CONFIG);
-    return sasl_skip(&id, RESTORE_MIRROR_PREFIX) &&
-           view_equal(sasl_until(&id, '/'), cluster->cluster_id);
+    return view_skip(&id, RESTORE_MIRROR_PREFIX) &&
+           view_equal(view_until(&id, '/'), cluster->cluster_id);
 }
 
 bool mirror_is_of_source(const struct mirror *mirror, const struct mirror_topic *topic)
@@ -46,10 +46,10 @@ static struct view restore_id_of(struct mirror *mirror,
     char id[UUID_BASE64_BYTES + 1] = "";
     uuid_to_base64(source->id, id);
     struct view topic = is_renamed && uuid_is_zero(source->id)
-                            ? sasl_format(&mirror->arena, "name:%.*s", SASL_ARG(source->name))
+                            ? view_format(&mirror->arena, "name:%.*s", VIEW_ARG(source->name))
                             : view_of_string(id);
-    return sasl_format(&mirror->arena, RESTORE_MIRROR_PREFIX "%.*s/%.*s",
-                       SASL_ARG(mirror->source.cluster_id), SASL_ARG(topic));
+    return view_format(&mirror->arena, RESTORE_MIRROR_PREFIX "%.*s/%.*s",
+                       VIEW_ARG(mirror->source.cluster_id), VIEW_ARG(topic));
 }
 
 static void add_topic(struct mirror *mirror, struct view name, struct backup_topic *source)
@@ -124,7 +124,7 @@ static struct mirror_topic *find_original(const struct mirror *mirror,
     if (copy->state != MIRROR_NO_SOURCE) return NULL;
     struct view id = own_state_source_id(copy->local);
     struct view name = id;
-    (void)sasl_until(&name, ':');
+    (void)view_until(&name, ':');
     backup_foreach (topic, mirror->topics)
         if (topic->source != NULL &&
             (uuid_is_zero(topic->source->id)
@@ -148,9 +148,9 @@ static void sort_out_renamed(struct mirror *mirror)
         }
         original->state = MIRROR_HIDDEN;
         original->local = NULL;
-        original->source->problem = sasl_string(sasl_format(
+        original->source->problem = view_string(view_format(
             &mirror->arena, "it is already mirrored as \"%.*s\"; give the same --rename as before",
-            BACKUP_TEXT(copy->name)));
+            VIEW_ARG(copy->name)));
     }
 }
 
@@ -280,13 +280,13 @@ static enum copy_result add_partitions(struct brokers *to, const struct mirror_t
     if (response->results.items->error_code == KAFKA_INVALID_PARTITIONS) return COPY_OK;
     return brokers_check(to, response->results.items->error_code,
                          response->results.items->error_message, "add partitions to topic \"%.*s\"",
-                         BACKUP_TEXT(topic->name));
+                         VIEW_ARG(topic->name));
 }
 
 static enum copy_result await_partitions(struct mirror *mirror, const struct mirror_topic *topic)
 {
     return brokers_later(&mirror->to, "topic \"%.*s\" does not have all its partitions yet",
-                         BACKUP_TEXT(topic->name));
+                         VIEW_ARG(topic->name));
 }
 
 static enum copy_result update_configs(struct mirror *mirror, struct mirror_topic *topic);
@@ -308,9 +308,9 @@ static enum copy_result adopt(struct mirror *mirror, struct mirror_topic *topic)
         copy_warn(
             mirror->job,
             "topic \"%.*s\" got records while it became read-only; to make it writable again, run `%s`",
-            BACKUP_TEXT(topic->name),
+            VIEW_ARG(topic->name),
             remedies_here(mirror, "mirror promote --without-source --topic %.*s",
-                          BACKUP_TEXT(topic->name)));
+                          VIEW_ARG(topic->name)));
         return COPY_OK;
     }
     result = brokers_set_restore_id(&mirror->to, &one, id);
@@ -318,7 +318,7 @@ static enum copy_result adopt(struct mirror *mirror, struct mirror_topic *topic)
     copy_warn(
         mirror->job,
         "topic \"%.*s\" was empty here, and is now a read-only mirror; it keeps its replication factor",
-        BACKUP_TEXT(topic->name));
+        VIEW_ARG(topic->name));
     backup_set(&mirror->arena, &topic->local->configs, VIEW(RESTORE_CONFIG), id);
     return update_configs(mirror, topic);
 }
@@ -377,7 +377,7 @@ static bool overrides(const struct copy_job *job, struct view name)
 {
     backup_foreach (text, job->options.topic_config) {
         struct view rest = view_of_string(*text);
-        if (view_equal(sasl_until(&rest, '='), name)) return true;
+        if (view_equal(view_until(&rest, '='), name)) return true;
     }
     return false;
 }
@@ -397,8 +397,8 @@ backup_pairs mirror_config_changes(struct mirror *mirror, const struct mirror_to
         if (!config->value.null && backup_value(&wanted.configs, config->name).null)
             *BACKUP_ADD(&mirror->arena, wanted.configs) = *config;
     backup_foreach (config, wanted.configs)
-        if (!view_equal(config->value, backup_config(topic->local, sasl_string(config->name))) ||
-            backup_config(topic->local, sasl_string(config->name)).null)
+        if (!view_equal(config->value, backup_config(topic->local, view_string(config->name))) ||
+            backup_config(topic->local, view_string(config->name)).null)
             *BACKUP_ADD(&mirror->arena, changes) = *config;
     backup_foreach (config, topic->local->configs)
         if (restore_config_applies(config) && backup_value(&wanted.configs, config->name).null)
@@ -430,7 +430,7 @@ static bool knows_overrides(struct mirror *mirror, const struct mirror_topic *to
     backup_foreach (option, options) {
         struct view value = option->value;
         if (view_is(option->name, "topic-config") &&
-            !overrides(mirror->job, sasl_until(&value, '=')))
+            !overrides(mirror->job, view_until(&value, '=')))
             return false;
     }
     return true;
@@ -457,17 +457,17 @@ void mirror_warn_about_configs(struct mirror *mirror)
             copy_warn(
                 mirror->job,
                 "topic \"%.*s\" has more partitions than in the source, so new records of a key may go to another one",
-                BACKUP_TEXT(topic->name));
+                VIEW_ARG(topic->name));
         backup_pairs changes = mirror_config_changes(mirror, topic);
         backup_foreach (change, changes)
             if (has_outdated_configs(mirror, topic))
                 copy_warn(mirror->job, "topic \"%.*s\" gets the source's new value of %.*s",
-                          BACKUP_TEXT(topic->name), BACKUP_TEXT(change->name));
+                          VIEW_ARG(topic->name), VIEW_ARG(change->name));
             else
                 copy_warn(
                     mirror->job,
                     "topic \"%.*s\" keeps its own value of %.*s; to update it, first run `%s --once`",
-                    BACKUP_TEXT(topic->name), BACKUP_TEXT(change->name), remedies_run(mirror));
+                    VIEW_ARG(topic->name), VIEW_ARG(change->name), remedies_run(mirror));
     }
 }
 

@@ -142,9 +142,9 @@ enum copy_result restore_change_quota(struct brokers *brokers,
     const struct alter_client_quotas_response *response =
         brokers_ask(brokers, -1, &wire_alter_client_quotas_request, &request, 1);
     if (response == NULL || response->entries.count != 1) return COPY_RETRY;
-    return brokers_check(
-        brokers, response->entries.items->error_code, response->entries.items->error_message,
-        "set the quota %.*s (--skip quotas leaves all out)", BACKUP_TEXT(quota->key));
+    return brokers_check(brokers, response->entries.items->error_code,
+                         response->entries.items->error_message,
+                         "set the quota %.*s (--skip quotas leaves all out)", VIEW_ARG(quota->key));
 }
 
 enum copy_result restore_quotas(void *context)

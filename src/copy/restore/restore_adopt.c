@@ -9,7 +9,7 @@
  * Any restore can continue with a locked topic. */
 #include "copy/restore/restore_inside.h"
 #include "core/restore.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define LOCKED_SUFFIX "adopting" /* After the option that resumes the restore, and a slash. */
 
@@ -40,7 +40,7 @@ bool restore_plan_adoption(struct restore *restore,
     struct restore_adoption *out = &restore_topic_of(restore, topic)->adoption;
     struct view id = brokers_config(configs, VIEW(RESTORE_CONFIG));
     struct view suffix = id;
-    (void)sasl_until(&suffix, '/');
+    (void)view_until(&suffix, '/');
     if (id.size > 0 && (id.data[0] != '-' || !view_is(suffix, LOCKED_SUFFIX))) return false;
     *out = (struct restore_adoption){id.size == 0 ? ADOPTION_WRITABLE : ADOPTION_LOCKED,
                                      metadata->partitions.count, .replication_factor = INT16_MAX};
@@ -100,7 +100,7 @@ enum copy_result restore_check_adoptions(struct restore *restore)
             (void)copy_fail(
                 restore->job,
                 "topic \"%.*s\" exists with %u partitions instead of %u, so new records of a key would go to another partition",
-                BACKUP_TEXT(topic->target), present->partitions.count, topic->partitions.count);
+                VIEW_ARG(topic->target), present->partitions.count, topic->partitions.count);
             refused++;
         }
     }
@@ -125,7 +125,7 @@ static enum copy_result lock_topics(struct restore *restore, const struct backup
     uint32_t refused = 0;
     set_states(restore, found, ADOPTION_LOCKED);
     enum copy_result result = brokers_set_restore_id(
-        brokers, found, sasl_format(&restore->arena, "%s/" LOCKED_SUFFIX, restore->option));
+        brokers, found, view_format(&restore->arena, "%s/" LOCKED_SUFFIX, restore->option));
     if (result != COPY_OK) return result;
     struct offset_rows rows = list_ends(brokers, found);
     backup_foreach (topic, found->topics)
@@ -139,7 +139,7 @@ static enum copy_result lock_topics(struct restore *restore, const struct backup
             (void)copy_fail(
                 restore->job,
                 "topic \"%.*s\" has just got records, so it keeps them and stays writable",
-                BACKUP_TEXT(topic->target));
+                VIEW_ARG(topic->target));
     restore_hint_at_existing(restore);
     return COPY_FAILED;
 }

@@ -97,7 +97,7 @@ static enum copy_result read_ends(struct comparison *c)
         const struct offset_row *row = row_of(&c->rows, p);
         if (row->end < p->stored->destination.position)
             return brokers_later(brokers, "%.*s-%d ends at offset %lld instead of %lld",
-                                 BACKUP_TEXT(row->topic), row->partition, (long long)row->end,
+                                 VIEW_ARG(row->topic), row->partition, (long long)row->end,
                                  (long long)p->stored->destination.position);
         finding_of(c, p)->start = MIN(MAX(row->start, p->stored->start), p->stored->end);
     }
@@ -210,7 +210,7 @@ enum copy_result restore_compare(void *context)
     backup_foreach (topic, restore->state.topics)
         if (talk_find_topic(&brokers->talk, topic->target) == NULL)
             return brokers_later(brokers, "topic \"%.*s\" is not in the metadata",
-                                 BACKUP_TEXT(topic->target));
+                                 VIEW_ARG(topic->target));
     enum copy_result result = brokers_describe(brokers, -1, &restore->state, take_limits, &c);
     for (uint32_t i = 0; i < c.rows.count && result == COPY_OK; i++)
         if (c.findings[i].retention_ms >= 0 && !c.findings[i].is_aged_known)

@@ -81,7 +81,7 @@ static void name_departed(struct restore *restore, const struct backup_departed 
     copy_warn(
         restore->job,
         "an earlier topic \"%.*s\" had the id %s and %lld offsets; it was last backed up at %s; use --point %lld to restore that one",
-        BACKUP_TEXT(departed->name), id, (long long)departed->offsets,
+        VIEW_ARG(departed->name), id, (long long)departed->offsets,
         backup_time_text(departed->time_ms, time), (long long)departed->last_point);
 }
 

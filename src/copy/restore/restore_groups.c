@@ -15,7 +15,7 @@
 static enum copy_result refuse_active(const struct restore *restore, struct view group)
 {
     (void)copy_fail(restore->job, "group \"%.*s\" has members, so its offsets cannot be restored",
-                    BACKUP_TEXT(group));
+                    VIEW_ARG(group));
     copy_hint(restore->job, "stop its consumers, or use --exclude-group GROUP%s",
               restore->choice.scope == RESTORE_EVERYTHING ? " or --skip groups" : "");
     return COPY_FAILED;
@@ -150,7 +150,7 @@ enum copy_result restore_commit_groups(struct restore *restore, const struct bac
             return brokers_check(
                 &restore->brokers, error, VIEW_NULL,
                 "set the offsets of group \"%.*s\" (--exclude-group leaves it out)",
-                BACKUP_TEXT(group->id));
+                VIEW_ARG(group->id));
     }
     return COPY_OK;
 }

@@ -41,7 +41,7 @@ static enum copy_result check_partitions(struct restore *restore, struct offset_
         if (talk_find_partition(&brokers->talk, row->topic, row->partition) != NULL) continue;
         (void)copy_fail(restore->job,
                         "partition %.*s-%d does not exist, or this user may not describe it",
-                        BACKUP_TEXT(row->topic), row->partition);
+                        VIEW_ARG(row->topic), row->partition);
         copy_hint(restore->job,
                   "restore its topic without --offsets-only, or use --exclude-topic TOPIC");
         return COPY_FAILED;
@@ -53,7 +53,7 @@ static enum copy_result check_partitions(struct restore *restore, struct offset_
     backup_foreach (row, *rows) {
         if (row->committed <= row->end) continue;
         (void)copy_fail(restore->job, "offset %lld is beyond the end of %.*s-%d, which is %lld",
-                        (long long)row->committed, BACKUP_TEXT(row->topic), row->partition,
+                        (long long)row->committed, VIEW_ARG(row->topic), row->partition,
                         (long long)row->end);
         copy_hint(
             restore->job,
@@ -117,8 +117,8 @@ static enum copy_result refuse_newer(const struct restore *restore)
         (void)copy_fail(
             restore->job,
             "group \"%.*s\" has other offsets than in the restore point, such as %lld instead of %lld for %.*s-%d",
-            BACKUP_TEXT(offset->group), (long long)offset->present, (long long)offset->archived,
-            BACKUP_TEXT(offset->topic), offset->partition);
+            VIEW_ARG(offset->group), (long long)offset->present, (long long)offset->archived,
+            VIEW_ARG(offset->topic), offset->partition);
     }
     if (named.null) return COPY_OK;
     copy_hint(restore->job,

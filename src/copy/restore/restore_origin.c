@@ -94,10 +94,10 @@ static enum copy_result fetch(struct brokers *brokers,
             *out = data->records;
             if (data->error_code != KAFKA_NONE || out->size > 0)
                 return brokers_check(brokers, data->error_code, VIEW_NULL, "fetch from %.*s-%d",
-                                     BACKUP_TEXT(row->topic), row->partition);
+                                     VIEW_ARG(row->topic), row->partition);
         }
     return brokers_later(brokers, "the cluster sends no records at offset %lld of %.*s-%d",
-                         (long long)row->target, BACKUP_TEXT(row->topic), row->partition);
+                         (long long)row->target, VIEW_ARG(row->topic), row->partition);
 }
 
 enum copy_result restore_find_records(struct brokers *brokers, struct offset_row row, bool *found)
@@ -116,7 +116,7 @@ enum copy_result restore_find_records(struct brokers *brokers, struct offset_row
         }
         if (row.target <= first)
             return brokers_later(brokers, "the cluster sends no batch at offset %lld of %.*s-%d",
-                                 (long long)first, BACKUP_TEXT(row.topic), row.partition);
+                                 (long long)first, VIEW_ARG(row.topic), row.partition);
     }
     return COPY_OK;
 }
@@ -183,10 +183,10 @@ static enum copy_result report_origins(struct copy_job *job, const struct search
             code = copy_fail(
                 job,
                 "a demotion has replaced records of topic \"%.*s\" since the restore point, so the offsets do not fit it",
-                BACKUP_TEXT(topic->target));
+                VIEW_ARG(topic->target));
         else if (!is_same_topic && origin != ORIGIN_SAME)
             code = copy_fail(job, "topic \"%.*s\" has another id than in the restore point, and %s",
-                             BACKUP_TEXT(topic->target),
+                             VIEW_ARG(topic->target),
                              origin == ORIGIN_OTHER
                                  ? "other records, so the offsets do not fit it"
                                  : "no record shows that it is a copy of that topic");

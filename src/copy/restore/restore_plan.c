@@ -7,7 +7,7 @@
 #include "core/config.h"
 #include "core/restore.h"
 #include "record/crc.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 /* A cluster counts its producer ids from 0, and never gets this far. */
 #define PRODUCER_ID_SHIFT (1ULL << 48)
@@ -98,7 +98,7 @@ static void warn_about_kept(struct restore *restore)
                       selection_covers(&restore->state.selection, topic->name)
                           ? "left out the read-only"
                           : "did not select",
-                      BACKUP_TEXT(topic->name), backup_time_text(topic->kept_ms, time),
+                      VIEW_ARG(topic->name), backup_time_text(topic->kept_ms, time),
                       topic->is_unfinished ? ", with later records of an unfinished backup" : "");
 }
 
@@ -153,11 +153,11 @@ static void drop_foreign_configs(struct copy_job *job, struct backup_topic *topi
             copy_warn(
                 job,
                 "topic \"%.*s\" gets message.timestamp.before.max.ms and message.timestamp.after.max.ms in place of its config %.*s",
-                BACKUP_TEXT(topic->name), BACKUP_TEXT(config->name));
+                VIEW_ARG(topic->name), VIEW_ARG(config->name));
         else
             copy_warn(
                 job, "topic \"%.*s\" is created without its config %.*s, which does not apply here",
-                BACKUP_TEXT(topic->name), BACKUP_TEXT(config->name));
+                VIEW_ARG(topic->name), VIEW_ARG(config->name));
     }
     topic->configs.count = kept;
 }
@@ -182,7 +182,7 @@ int restore_configure_topic(struct copy_job *job, struct arena *arena, struct ba
     drop_foreign_configs(job, topic);
     backup_foreach (text, job->options.topic_config) {
         struct view value = view_of_string(*text);
-        struct view name = sasl_until(&value, '=');
+        struct view name = view_until(&value, '=');
         if (strchr(*text, '=') == NULL || view_is(name, RESTORE_CONFIG))
             return copy_invalid(job, "invalid --topic-config %s: expected NAME=VALUE", *text);
         backup_set(arena, &topic->configs, name, value);
@@ -192,7 +192,7 @@ int restore_configure_topic(struct copy_job *job, struct arena *arena, struct ba
 
 static int configure_topics(struct restore *restore)
 {
-    const char *manifest = sasl_string(restore->point->name) + strlen("manifests/");
+    const char *manifest = view_string(restore->point->name) + strlen("manifests/");
     uint32_t crc = crc_of_revoked(restore);
     backup_foreach (topic, restore->state.topics) {
         if (restore_configure_topic(restore->job, &restore->arena, topic) != JOB_OK)
@@ -202,8 +202,8 @@ static int configure_topics(struct restore *restore)
         backup_foreach (partition, topic->partitions)
             topic->source_epoch = MAX(topic->source_epoch, (int32_t)partition->leader_epoch);
         backup_set(&restore->arena, &topic->configs, VIEW(RESTORE_CONFIG),
-                   sasl_format(&restore->arena, "%s/%s/%x/%.*s", restore->option, manifest, crc,
-                               BACKUP_TEXT(topic->name)));
+                   view_format(&restore->arena, "%s/%s/%x/%.*s", restore->option, manifest, crc,
+                               VIEW_ARG(topic->name)));
     }
     return JOB_OK;
 }

@@ -171,7 +171,7 @@ enum copy_result restore_check_room(void *context)
         if (is_tiered(p->topic)) continue;
         if (metadata == NULL && p->topic->exists)
             return brokers_later(&restore->brokers, "%.*s-%d is not in the metadata",
-                                 BACKUP_TEXT(p->topic->target), p->index);
+                                 VIEW_ARG(p->topic->target), p->index);
         if (metadata == NULL) add_demand(&demand, &hosts, p);
     }
     add_remaining(restore, &hosts);

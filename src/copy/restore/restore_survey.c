@@ -3,7 +3,7 @@
 #include "core/config.h"
 #include "core/restore.h"
 #include "record/crc.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 struct survey {
     struct archive_source from;
@@ -257,15 +257,15 @@ static void set_restore_id(struct restore *restore, struct backup_topic *topic)
     if (sum == 0) return;
     struct view id = backup_config(topic, RESTORE_CONFIG);
     restore_topic_of(restore, topic)->plain_id = id;
-    (void)sasl_until(&id, '/');
+    (void)view_until(&id, '/');
     backup_set(&restore->arena, &topic->configs, VIEW(RESTORE_CONFIG),
-               sasl_format(&restore->arena, "%s --accept-loss/%.*s/%llx", restore->option,
-                           BACKUP_TEXT(id), (unsigned long long)sum));
+               view_format(&restore->arena, "%s --accept-loss/%.*s/%llx", restore->option,
+                           VIEW_ARG(id), (unsigned long long)sum));
     if (backup_has_policy(topic, "compact"))
         copy_warn(
             restore->job,
             "compacted topic \"%.*s\" lacks records, so it can have outdated values and deleted keys",
-            BACKUP_TEXT(topic->target));
+            VIEW_ARG(topic->target));
 }
 
 static void warn_about_size(const struct restore *restore, const struct backup_topic *topic)
@@ -280,7 +280,7 @@ static void warn_about_size(const struct restore *restore, const struct backup_t
         copy_warn(
             restore->job,
             "topic \"%.*s\" exceeds its retention.bytes, so its oldest records can be deleted at once; --topic-config retention.bytes=-1 keeps them",
-            BACKUP_TEXT(topic->target));
+            VIEW_ARG(topic->target));
 }
 
 bool restore_survey(struct restore *restore)

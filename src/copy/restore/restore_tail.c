@@ -8,13 +8,13 @@
 #include "copy/cluster/cluster_destination.h"
 #include "copy/restore/restore_inside.h"
 #include "core/restore.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 static bool is_tail_of(const struct restore *restore, const struct backup_topic *topic)
 {
     const topic_metadata *present = talk_find_topic(&restore->brokers.talk, topic->target);
     struct view cluster_id = restore->state.cluster_id;
-    return sasl_skip(&cluster_id, BACKUP_DIVERGED_PREFIX) && !uuid_is_zero(topic->id) &&
+    return view_skip(&cluster_id, BACKUP_DIVERGED_PREFIX) && !uuid_is_zero(topic->id) &&
            uuid_equal(present->topic_id, topic->id) &&
            (uint32_t)present->partitions.count == topic->partitions.count;
 }
@@ -22,9 +22,9 @@ static bool is_tail_of(const struct restore *restore, const struct backup_topic 
 bool restore_plan_tail(struct restore *restore, struct backup_topic *topic, struct view id)
 {
     struct view rest = id;
-    bool is_mirror = sasl_skip(&rest, RESTORE_MIRROR_PREFIX);
+    bool is_mirror = view_skip(&rest, RESTORE_MIRROR_PREFIX);
     /* Until a demotion has finished, replicas may still truncate. */
-    if (!is_tail_of(restore, topic) || (is_mirror && view_is(sasl_until(&rest, '/'), "demoting")) ||
+    if (!is_tail_of(restore, topic) || (is_mirror && view_is(view_until(&rest, '/'), "demoting")) ||
         (!is_mirror && id.size > 0 && !view_equal(id, backup_config(topic, RESTORE_CONFIG))))
         return false;
     if (is_mirror)
@@ -73,7 +73,7 @@ static enum copy_result check_tail(struct restore *restore, struct backup_topic 
                     differs
                         ? "topic \"%.*s\" exists, and has other records where the saved ones belong"
                         : "topic \"%.*s\" exists, and already has the saved records",
-                    BACKUP_TEXT(topic->target));
+                    VIEW_ARG(topic->target));
     copy_hint(restore->job, "use --rename TOPIC=NEW or --exclude-topic TOPIC");
     return COPY_FAILED;
 }

@@ -86,7 +86,7 @@ static bool cross_gap(struct restore *restore,
     copy_warn(
         restore->job,
         "offsets %lld to %lld of %.*s-%d are missing: the source deleted them before they were copied",
-        (long long)gap.start, (long long)gap.end - 1, BACKUP_TEXT(topic->name), index);
+        (long long)gap.start, (long long)gap.end - 1, VIEW_ARG(topic->name), index);
     if (partition->open.count == 0 && !backup_has_policy(topic, "compact")) {
         partition->gap = gap;
         return true;
@@ -94,7 +94,7 @@ static bool cross_gap(struct restore *restore,
     copy_warn(
         restore->job,
         "%.*s-%d ends at restore point %lld, because those offsets may have had %s; --point %lld has any later records",
-        BACKUP_TEXT(topic->name), index, (long long)restore->point->sequence,
+        VIEW_ARG(topic->name), index, (long long)restore->point->sequence,
         partition->open.count > 0 ? "the end of a transaction" : "tombstones",
         (long long)restore->from.point->sequence);
     return false;
@@ -111,8 +111,8 @@ static void warn_about_end(const struct restore *restore,
         reason = "the next backup did not copy it";
     else if (later != NULL && uuid_equal(later->id, topic->id))
         reason = "the next backup copied it again; --point gives that copy";
-    copy_warn(restore->job, "%.*s-%u ends at restore point %lld, because %s",
-              BACKUP_TEXT(topic->name), index, (long long)restore->point->sequence, reason);
+    copy_warn(restore->job, "%.*s-%u ends at restore point %lld, because %s", VIEW_ARG(topic->name),
+              index, (long long)restore->point->sequence, reason);
 }
 
 /* Sets where the next point's partitions are read from. */
@@ -176,7 +176,7 @@ static enum copy_result take_chunk(struct copier_destination *base,
             copy_warn(
                 restore->job,
                 "%.*s-%d ends at offset %lld, because later records were compacted before the next backup; --point %lld has the rest",
-                BACKUP_TEXT(topic->name), (int)chunk->partition, (long long)partition->end,
+                VIEW_ARG(topic->name), (int)chunk->partition, (long long)partition->end,
                 (long long)restore->from.point->sequence);
             partition->source.goal = partition->end;
         }

@@ -7,7 +7,7 @@
 #include "gen/create_topics_request.h"
 #include "gen/create_topics_response.h"
 #include "gen/tags/source_epoch.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 struct survey {
     struct restore *restore;
@@ -17,7 +17,7 @@ struct survey {
 void restore_refuse_existing(struct copy_job *job, struct view topic)
 {
     (void)copy_fail(job, "topic \"%.*s\" exists, and a restore overwrites nothing",
-                    BACKUP_TEXT(topic));
+                    VIEW_ARG(topic));
 }
 
 void restore_hint_at_existing(const struct restore *restore)
@@ -41,20 +41,20 @@ static void check_existing(void *context, struct backup_topic *topic, const topi
     topic->exists = own->has_plain_id || view_equal(id, backup_config(topic, RESTORE_CONFIG));
     if (topic->exists || restore_plan_adoption(survey->restore, topic, configs)) return;
     survey->count++;
-    if (sasl_skip(&id, RESTORE_MIRROR_PREFIX))
+    if (view_skip(&id, RESTORE_MIRROR_PREFIX))
         restore_refuse_existing(job, topic->target);
     else if (survey->restore->choice.accepts_loss &&
-             sasl_skip(&id, sasl_string(sasl_format(&survey->restore->arena, "%s --accept-loss/",
+             view_skip(&id, view_string(view_format(&survey->restore->arena, "%s --accept-loss/",
                                                     survey->restore->option))))
         (void)copy_fail(
             job, "topic \"%.*s\" belongs to an unfinished restore that accepted another loss",
-            BACKUP_TEXT(topic->target));
+            VIEW_ARG(topic->target));
     else
         (void)copy_fail(
             job,
             "topic \"%.*s\" belongs to another unfinished restore; to resume that one, repeat its command with %s",
-            BACKUP_TEXT(topic->target),
-            sasl_string(backup_copy(&survey->restore->arena, sasl_until(&id, '/'))));
+            VIEW_ARG(topic->target),
+            view_string(backup_copy(&survey->restore->arena, view_until(&id, '/'))));
 }
 
 static enum copy_result find_existing(struct restore *restore)
@@ -125,7 +125,7 @@ static enum copy_result create(struct brokers *brokers,
     if (response == NULL || response->topics.count != 1) return COPY_RETRY;
     const struct create_topics_response_creatable_topic_result *in = response->topics.items;
     enum copy_result result = brokers_check(brokers, in->error_code, in->error_message,
-                                            "create topic \"%.*s\"", BACKUP_TEXT(topic->target));
+                                            "create topic \"%.*s\"", VIEW_ARG(topic->target));
     hint_at_option(brokers->job, in->error_code, in->error_message);
     if (result == COPY_OK && creation == CREATION_VALIDATE) keep_source_defaults(arena, topic, in);
     topic->exists = result == COPY_OK && creation == CREATION_EXECUTE;
@@ -141,8 +141,8 @@ static enum copy_result refuse_denied(struct restore *restore)
     if (result != COPY_OK) return result;
     backup_foreach (topic, denied) {
         if (topic->problem == NULL) continue;
-        (void)copy_fail(restore->job, "could not restore topic \"%.*s\": %s",
-                        BACKUP_TEXT(topic->name), topic->problem);
+        (void)copy_fail(restore->job, "could not restore topic \"%.*s\": %s", VIEW_ARG(topic->name),
+                        topic->problem);
         result = COPY_FAILED;
     }
     return result;
@@ -156,7 +156,7 @@ enum copy_result restore_await_topics(void *context)
         if (result == COPY_OK && talk_find_partition(&restore->brokers.talk, topic->target,
                                                      (int32_t)topic->partitions.count - 1) == NULL)
             result = brokers_later(&restore->brokers, "topic \"%.*s\" is not in the metadata yet",
-                                   BACKUP_TEXT(topic->target));
+                                   VIEW_ARG(topic->target));
     return result;
 }
 
@@ -184,7 +184,7 @@ enum copy_result restore_check_topics(void *context)
     backup_foreach (topic, restore->state.topics)
         if (topic->exists)
             copy_warn(job, "topic \"%.*s\" keeps the configs and replicas that it was created with",
-                      BACKUP_TEXT(topic->target));
+                      VIEW_ARG(topic->target));
     return result;
 }
 
@@ -201,7 +201,7 @@ static enum copy_result take_over(struct restore *restore, struct backup_topic *
             &restore_topic_of(restore, topic)->partitions[row->partition].holes;
         if (holes->ranges.count == 0 || row->end <= holes->ranges.items[0].start) continue;
         (void)copy_fail(restore->job, "%.*s-%d already has records that the archive has lost since",
-                        BACKUP_TEXT(row->topic), row->partition);
+                        VIEW_ARG(row->topic), row->partition);
         copy_hint(restore->job,
                   "resume without --accept-loss, or restore a second copy with --rename TOPIC=NEW");
         return COPY_FAILED;
@@ -250,7 +250,7 @@ enum copy_result restore_add_partitions(struct brokers *brokers, const struct ba
     if (response->results.items->error_code == KAFKA_INVALID_PARTITIONS) return COPY_OK;
     return brokers_check(brokers, response->results.items->error_code,
                          response->results.items->error_message, "add partitions to topic \"%.*s\"",
-                         BACKUP_TEXT(topic->target));
+                         VIEW_ARG(topic->target));
 }
 
 enum copy_result restore_open_topics(void *context)

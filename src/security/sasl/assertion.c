@@ -37,7 +37,7 @@ static void fail(struct builder *b, const struct source_file *file, const char *
 {
     if (b->error == NULL)
         b->error =
-            sasl_string(sasl_format(b->arena, "%s: %s: %s", file->setting, file->path, problem));
+            view_string(view_format(b->arena, "%s: %s: %s", file->setting, file->path, problem));
 }
 
 static struct view read_file(struct builder *b, const struct source_file *file)
@@ -48,7 +48,7 @@ static struct view read_file(struct builder *b, const struct source_file *file)
         fail(b, file, say_errno(error));
         return VIEW("");
     }
-    (void)sasl_skip(&text, "\xef\xbb\xbf");
+    (void)view_skip(&text, "\xef\xbb\xbf");
     return config_trim(text);
 }
 
@@ -66,7 +66,7 @@ static void put(struct builder *b, json_object *object, const char *name, json_o
 static void put_default(struct builder *b, json_object *claims, const char *name, struct view value)
 {
     if (value.size > 0 && !json_object_object_get_ex(claims, name, NULL))
-        put(b, claims, name, json_object_new_string(sasl_string(value)));
+        put(b, claims, name, json_object_new_string(view_string(value)));
 }
 
 /* A new reference. */
@@ -83,9 +83,9 @@ static const char *encode(struct builder *b, json_object *object)
 {
     const char *json = json_object_to_json_string_ext(object, JSON_C_TO_STRING_NOSLASHESCAPE);
     if (json == NULL) b->arena->failed = true;
-    struct view text = sasl_base64url(b->arena, view_of_string(json == NULL ? "" : json));
+    struct view text = view_base64url(b->arena, view_of_string(json == NULL ? "" : json));
     json_object_put(object);
-    return sasl_string(text);
+    return view_string(text);
 }
 
 static struct view signing_input(struct builder *b, int64_t now_seconds)
@@ -108,10 +108,10 @@ static struct view signing_input(struct builder *b, int64_t now_seconds)
     put(b, claims, "exp", json_object_new_int64(now_seconds + config->lifetime_seconds));
     put(b, claims, "nbf", json_object_new_int64(now_seconds - config->backdate_seconds));
     if (config->with_id) {
-        struct view id = sasl_base64url(b->arena, sasl_random(b->arena, 16));
-        put(b, claims, "jti", json_object_new_string(sasl_string(id)));
+        struct view id = view_base64url(b->arena, sasl_random(b->arena, 16));
+        put(b, claims, "jti", json_object_new_string(view_string(id)));
     }
-    return sasl_format(b->arena, "%s.%s", encode(b, header), encode(b, claims));
+    return view_format(b->arena, "%s.%s", encode(b, header), encode(b, claims));
 }
 
 /* ---- signing --------------------------------------------------------------------------------- */
@@ -173,8 +173,8 @@ static struct view sign(struct builder *b, struct view input)
         fail(b, &b->config->key, "OpenSSL could not sign with this key");
         return VIEW("");
     }
-    return sasl_format(b->arena, "%s.%s", sasl_string(input),
-                       sasl_string(sasl_base64url(b->arena, view_of(signature, (uint32_t)size))));
+    return view_format(b->arena, "%s.%s", view_string(input),
+                       view_string(view_base64url(b->arena, view_of(signature, (uint32_t)size))));
 }
 
 /* Validated, so that a wrong path does not send some other secret to the endpoint. */
@@ -208,7 +208,7 @@ static struct view validated(struct sasl_settings *settings, const char *name)
     enum config_fault fault = config_check(def, value);
     if (fault == CONFIG_OK) return value;
     struct view rule = config_requirement(def, fault, settings->arena);
-    (void)sasl_settings_fail(settings, "%s: %.*s", name, SASL_ARG(rule));
+    (void)sasl_settings_fail(settings, "%s: %.*s", name, VIEW_ARG(rule));
     return value;
 }
 
@@ -225,7 +225,7 @@ static struct source_file file_of(struct sasl_settings *settings, const char *na
     if (path.size > 0 && !allowed.null && !config_list_has(allowed, path))
         (void)sasl_settings_fail(settings, "%s is not listed in " ALLOWED_FILES " of KAFKA_OPTS",
                                  name);
-    return (struct source_file){name, path.size > 0 ? sasl_string(path) : NULL};
+    return (struct source_file){name, path.size > 0 ? view_string(path) : NULL};
 }
 
 bool assertion_configured(struct sasl_settings *settings)
@@ -248,9 +248,9 @@ struct assertion *assertion_open(struct sasl_settings *settings)
         .subject = sasl_setting(settings, "sasl.oauthbearer.assertion.claim.sub"),
         .lifetime_seconds = seconds_of(settings, "sasl.oauthbearer.assertion.claim.exp.seconds"),
         .backdate_seconds = seconds_of(settings, "sasl.oauthbearer.assertion.claim.nbf.seconds"),
-        .ecdsa = sasl_is_ignoring_case(validated(settings, "sasl.oauthbearer.assertion.algorithm"),
+        .ecdsa = view_is_ignoring_case(validated(settings, "sasl.oauthbearer.assertion.algorithm"),
                                        "ES256"),
-        .with_id = sasl_is_ignoring_case(
+        .with_id = view_is_ignoring_case(
             validated(settings, "sasl.oauthbearer.assertion.claim.jti.include"), "true"),
     };
     if (config->passphrase.size == 0) config->passphrase = VIEW("");

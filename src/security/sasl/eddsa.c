@@ -14,11 +14,11 @@ bool eddsa_verify(struct mem *mem, json_object *key, const struct jwt *jwt)
 {
     struct arena arena;
     struct view rest = jwt->text;
-    (void)sasl_until(&rest, '.');
-    (void)sasl_until(&rest, '.');
+    (void)view_until(&rest, '.');
+    (void)view_until(&rest, '.');
     arena_init(&arena, mem, 0);
-    struct view signature = sasl_unbase64url(&arena, rest);
-    struct view point = sasl_unbase64url(&arena, jwt_string(key, "x"));
+    struct view signature = view_unbase64url(&arena, rest);
+    struct view point = view_unbase64url(&arena, jwt_string(key, "x"));
     int type = view_is(jwt_string(key, "crv"), "Ed448") ? EVP_PKEY_ED448 : EVP_PKEY_ED25519;
     EVP_PKEY *public =
         point.size == 0 ? NULL : EVP_PKEY_new_raw_public_key(type, NULL, point.data, point.size);

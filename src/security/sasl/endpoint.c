@@ -102,7 +102,7 @@ static bool read_stores(struct sasl_settings *settings, struct endpoint *out)
     for (enum tls_setting i = 0; i < TLS_SETTING_COUNT; i++) {
         tls.values[i] = VIEW_NULL;
         if (i < TLS_RELOADABLE_COUNT || i == TLS_CRL_LOCATION)
-            tls.values[i] = sasl_copy(
+            tls.values[i] = view_copy(
                 settings->arena,
                 config_trim(jaas_option(&settings->jaas, JAAS_OAUTHBEARER, tls_setting_name(i))));
         any = any || !tls.values[i].null;
@@ -129,14 +129,14 @@ bool endpoint_open(struct sasl_settings *settings, const char *name, struct endp
     if (!allowed.null && !config_list_has(allowed, url))
         return sasl_settings_fail(settings, "%s is not listed in " ALLOWED_URLS " of KAFKA_OPTS",
                                   name);
-    struct view scheme = sasl_until(&rest, ':');
-    bool slashes = sasl_skip(&rest, "//");
-    if (sasl_is_ignoring_case(scheme, "file") && !rest.null) {
+    struct view scheme = view_until(&rest, ':');
+    bool slashes = view_skip(&rest, "//");
+    if (view_is_ignoring_case(scheme, "file") && !rest.null) {
         out->path = rest;
         return true;
     }
-    out->https = sasl_is_ignoring_case(scheme, "https");
-    if (!slashes || (!out->https && !sasl_is_ignoring_case(scheme, "http")))
+    out->https = view_is_ignoring_case(scheme, "https");
+    if (!slashes || (!out->https && !view_is_ignoring_case(scheme, "http")))
         return sasl_settings_fail(settings, "%s must be an https, http or file URL", name);
     out->connect_timeout_ms = timeout_of(settings, "sasl.login.connect.timeout.ms");
     out->timeout_ms = out->connect_timeout_ms + timeout_of(settings, "sasl.login.read.timeout.ms");
@@ -173,10 +173,10 @@ static CURLcode perform_with_headers(const struct endpoint *endpoint, CURL *curl
         (endpoint->method == NULL ||
          lib->curl_slist_append(headers, "Content-Type: application/json") != NULL) &&
         (endpoint->authorization.size == 0 ||
-         lib->curl_slist_append(headers, sasl_string(endpoint->authorization)) != NULL) &&
+         lib->curl_slist_append(headers, view_string(endpoint->authorization)) != NULL) &&
         lib->curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers) == CURLE_OK &&
         (endpoint->form.size == 0 ||
-         lib->curl_easy_setopt(curl, CURLOPT_POSTFIELDS, sasl_string(endpoint->form)) == CURLE_OK))
+         lib->curl_easy_setopt(curl, CURLOPT_POSTFIELDS, view_string(endpoint->form)) == CURLE_OK))
         code = lib->curl_easy_perform(curl);
     lib->curl_slist_free_all(headers);
     return code;
@@ -229,7 +229,7 @@ static CURLcode perform(const struct endpoint *endpoint, CURL *curl, struct resp
 #if LIBCURL_VERSION_NUM >= 0x075700
     (void)set(curl, CURLOPT_QUICK_EXIT, 1L); /* A timeout does not wait for the resolver. */
 #endif
-    if (set(curl, CURLOPT_URL, sasl_string(endpoint->url)) || set(curl, CURLOPT_NOSIGNAL, 1L) ||
+    if (set(curl, CURLOPT_URL, view_string(endpoint->url)) || set(curl, CURLOPT_NOSIGNAL, 1L) ||
         set(curl, CURLOPT_CONNECTTIMEOUT_MS, endpoint->connect_timeout_ms) ||
         set(curl, CURLOPT_TIMEOUT_MS, endpoint->timeout_ms) ||
         set(curl, CURLOPT_USERAGENT, "dohle") || set(curl, CURLOPT_WRITEFUNCTION, received) ||
@@ -239,7 +239,7 @@ static CURLcode perform(const struct endpoint *endpoint, CURL *curl, struct resp
         set(curl, CURLOPT_XFERINFODATA, endpoint) || !set_route(endpoint, curl))
         return CURLE_FAILED_INIT;
     if (!set_trust(endpoint, curl)) return CURLE_SSL_CACERT_BADFILE;
-    if (endpoint->crl_path.size > 0 && set(curl, CURLOPT_CRLFILE, sasl_string(endpoint->crl_path)))
+    if (endpoint->crl_path.size > 0 && set(curl, CURLOPT_CRLFILE, view_string(endpoint->crl_path)))
         return CURLE_SSL_CRL_BADFILE;
     if (endpoint->key.size > 0 && (set_pem(lib, curl, CURLOPT_SSLCERT_BLOB, endpoint->chain) ||
                                    set_pem(lib, curl, CURLOPT_SSLKEY_BLOB, endpoint->key)))
@@ -262,7 +262,7 @@ static bool is_misconfigured(const struct functions *lib, CURL *curl, CURLcode c
 const char *endpoint_read(const struct endpoint *endpoint, struct arena *arena, struct view *body)
 {
     if (!endpoint->path.null) {
-        int error = file_read_all(sasl_string(endpoint->path), SASL_FILE_MAX_BYTES, arena, body);
+        int error = file_read_all(view_string(endpoint->path), SASL_FILE_MAX_BYTES, arena, body);
         return error == 0 ? NULL : say_errno(error);
     }
     const struct functions *lib = endpoint->curl;
@@ -283,12 +283,12 @@ const char *endpoint_read(const struct endpoint *endpoint, struct arena *arena, 
         *endpoint->retry_after_ms = 1000 * MIN(MAX(pause_seconds, 0), INT32_MAX);
     if (endpoint->status != NULL) *endpoint->status = status;
     if (endpoint->untrusted != NULL) *endpoint->untrusted = code == CURLE_PEER_FAILED_VERIFICATION;
-    *body = sasl_copy(arena, out_so_far(&response.body));
+    *body = view_copy(arena, out_so_far(&response.body));
     out_free(&response.body);
     if (code == CURLE_WRITE_ERROR && endpoint->response_max_mib > 0)
         return "the response is too large";
     if (code == CURLE_WRITE_ERROR) return "the response exceeds 1 MiB or the available memory";
     if (code == CURLE_UNSUPPORTED_PROTOCOL) return "it redirects to another scheme; use that URL";
     if (code != CURLE_OK) return lib->curl_easy_strerror(code);
-    return status / 100 == 2 ? NULL : sasl_string(sasl_format(arena, "HTTP status %ld", status));
+    return status / 100 == 2 ? NULL : view_string(view_format(arena, "HTTP status %ld", status));
 }

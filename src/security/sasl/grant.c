@@ -17,7 +17,7 @@ struct view grant_encode(struct arena *arena, struct view text)
         out_format(&out, isalnum(c) || c == '-' || c == '.' || c == '_' ? "%c" : "%%%02X", c);
     }
     if (out.failed) arena->failed = true;
-    struct view encoded = sasl_copy(arena, out_so_far(&out));
+    struct view encoded = view_copy(arena, out_so_far(&out));
     out_free(&out);
     return encoded;
 }
@@ -25,29 +25,29 @@ struct view grant_encode(struct arena *arena, struct view text)
 const char *grant_field(struct arena *arena, const char *name, struct view value)
 {
     if (value.size == 0) return "";
-    return sasl_string(sasl_format(arena, "&%s=%s", name, sasl_string(grant_encode(arena, value))));
+    return view_string(view_format(arena, "&%s=%s", name, view_string(grant_encode(arena, value))));
 }
 
 struct view grant_authorization(struct arena *arena, struct view id, struct view secret)
 {
-    struct view pair = sasl_format(arena, "%.*s:%.*s", SASL_ARG(id), SASL_ARG(secret));
-    return sasl_format(arena, "Authorization: Basic %s", sasl_string(sasl_base64(arena, pair)));
+    struct view pair = view_format(arena, "%.*s:%.*s", VIEW_ARG(id), VIEW_ARG(secret));
+    return view_format(arena, "Authorization: Basic %s", view_string(view_base64(arena, pair)));
 }
 
 /* Also if `secret` is the form encoding of what the text has. */
 static bool repeats(struct arena *arena, struct view text, struct view secret)
 {
     if (secret.size == 0) return false;
-    const char *part = sasl_string(sasl_copy(arena, secret));
-    return sasl_contains(text, part) || sasl_contains(grant_encode(arena, text), part);
+    const char *part = view_string(view_copy(arena, secret));
+    return view_contains(text, part) || view_contains(grant_encode(arena, text), part);
 }
 
 static bool repeats_request(struct arena *arena, struct view text, const struct endpoint *endpoint)
 {
     struct view basic = endpoint->authorization;
-    if (sasl_skip(&basic, "Authorization: Basic ") && repeats(arena, text, basic)) return true;
+    if (view_skip(&basic, "Authorization: Basic ") && repeats(arena, text, basic)) return true;
     for (struct view rest = endpoint->form; !rest.null;) {
-        struct view value = sasl_until(&rest, '&'), name = sasl_until(&value, '=');
+        struct view value = view_until(&rest, '&'), name = view_until(&value, '=');
         if (config_list_has(
                 VIEW("assertion,client_assertion,client_secret,code,code_verifier,refresh_token"),
                 name) &&
@@ -61,7 +61,7 @@ static const char *with_reason(struct arena *arena, const char *error, struct vi
 {
     char text[200];
     if (reason.size == 0) return error;
-    return sasl_string(sasl_format(arena, "%s: %s", error, say_bytes(reason, text, sizeof(text))));
+    return view_string(view_format(arena, "%s: %s", error, say_bytes(reason, text, sizeof(text))));
 }
 
 static bool is_temporary(long status, struct view code)
@@ -72,7 +72,7 @@ static bool is_temporary(long status, struct view code)
 
 static struct view member(struct arena *arena, json_object *response, const char *name)
 {
-    return sasl_copy(arena, config_trim(jwt_string(response, name)));
+    return view_copy(arena, config_trim(jwt_string(response, name)));
 }
 
 struct grant grant_request(const struct endpoint *endpoint, struct view secret, struct arena *arena)

@@ -4,7 +4,7 @@
 #include "core/config.h"
 #include "security/sasl/crypto.h"
 #include "security/sasl/sasl.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define SASL_FILE_MAX_BYTES (1024u * 1024u) /* Of a JAAS file, a JWKS or an HTTP response. */
 #define SASL_AUTHZID_MESSAGE                                                                       \

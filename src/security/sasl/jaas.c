@@ -4,8 +4,8 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "security/sasl/text.h"
 #include "text/out.h"
+#include "text/view_text.h"
 
 struct parser {
     struct arena *arena;
@@ -51,13 +51,13 @@ static bool ends_line(int c)
 
 static bool skip_comment(struct parser *p)
 {
-    if (sasl_skip(&p->rest, "//")) {
+    if (view_skip(&p->rest, "//")) {
         while (!ends_line(peek(p)))
             (void)take(p);
         return true;
     }
-    if (!sasl_skip(&p->rest, "/*")) return false;
-    while (p->out.error == NULL && !sasl_skip(&p->rest, "*/"))
+    if (!view_skip(&p->rest, "/*")) return false;
+    while (p->out.error == NULL && !view_skip(&p->rest, "*/"))
         if (take(p) < 0) fail(p, "a comment is not closed");
     return true;
 }
@@ -74,7 +74,7 @@ static bool more(struct parser *p)
 
 static bool accept_sign(struct parser *p, const char *sign)
 {
-    return more(p) && sasl_skip(&p->rest, sign);
+    return more(p) && view_skip(&p->rest, sign);
 }
 
 /* After a backslash. */
@@ -122,8 +122,8 @@ static void reject_typography(struct parser *p, struct view bare)
 {
     static const char *const quotes[] = {"\u2018", "\u2019", "\u201c", "\u201d", "\u201e"};
     for (size_t i = 0; i < ARRAY_SIZE(quotes); i++)
-        if (sasl_contains(bare, quotes[i])) fail(p, "typographic quotation mark; use \" instead");
-    if (sasl_contains(bare, "\u00a0")) fail(p, "no-break space; use a plain space instead");
+        if (view_contains(bare, quotes[i])) fail(p, "typographic quotation mark; use \" instead");
+    if (view_contains(bare, "\u00a0")) fail(p, "no-break space; use a plain space instead");
 }
 
 /* A bare word or quoted text. */
@@ -135,7 +135,7 @@ static struct view word(struct parser *p, const char *error)
         (void)take(p);
     if (text.size == 0) fail(p, peek(p) == '#' ? "unexpected '#'; comments start with //" : error);
     reject_typography(p, text);
-    return sasl_copy(p->arena, text);
+    return view_copy(p->arena, text);
 }
 
 const char *jaas_module_class(enum jaas_module module)
@@ -156,11 +156,11 @@ static unsigned module_of(struct parser *p, struct view name)
         if (view_is(name, class) || view_is(name, strrchr(class, '.') + 1)) return module;
     }
     /* After a misplaced semicolon this word may be a password. */
-    bool quotable = sasl_contains(name, "LoginModule") && sasl_in_range(name, '$', 'z');
-    fail(p, sasl_string(sasl_format(p->arena,
+    bool quotable = view_contains(name, "LoginModule") && view_in_range(name, '$', 'z');
+    fail(p, view_string(view_format(p->arena,
                                     "unsupported login module %.120s; use PlainLoginModule, "
                                     "ScramLoginModule, OAuthBearerLoginModule or Krb5LoginModule",
-                                    quotable ? sasl_string(name) : "[hidden]")));
+                                    quotable ? view_string(name) : "[hidden]")));
     return 0;
 }
 
@@ -170,7 +170,7 @@ static void parse_flag(struct parser *p)
     const char *error = "expected required, requisite, sufficient or optional after the module";
     struct view flag = word(p, error);
     for (size_t i = 0; i < ARRAY_SIZE(flags); i++)
-        if (sasl_is_ignoring_case(flag, flags[i])) return;
+        if (view_is_ignoring_case(flag, flags[i])) return;
     fail(p, error);
 }
 
@@ -194,7 +194,7 @@ static void parse_option(struct parser *p, unsigned module)
     if (!accept_sign(p, "=")) fail(p, "expected '=' after an option name");
     struct view value = word(p, "expected a value; put it in double quotes");
     if (module == 0) return;
-    if (p->file && sasl_contains(value, "${"))
+    if (p->file && view_contains(value, "${"))
         fail(p, "${...} is not expanded in JAAS files; use sasl.jaas.config and config.providers");
     struct jaas_option *option = arena_get(p->arena, sizeof(*option));
     if (option == NULL) return;
@@ -224,8 +224,8 @@ static void parse_module(struct parser *p, bool wanted)
 static struct parser begin(struct arena *arena, struct view text, bool file)
 {
     struct parser p = {.arena = arena, .rest = text, .file = file, .out.line = 1};
-    (void)sasl_skip(&p.rest, "\xef\xbb\xbf");
-    if (text.size > 0 && !sasl_in_range(text, 1, 0xff)) fail(&p, "NUL byte; use UTF-8, not UTF-16");
+    (void)view_skip(&p.rest, "\xef\xbb\xbf");
+    if (text.size > 0 && !view_in_range(text, 1, 0xff)) fail(&p, "NUL byte; use UTF-8, not UTF-16");
     return p;
 }
 

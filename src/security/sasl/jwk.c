@@ -14,7 +14,7 @@ static struct view number_of(struct arena *arena, json_object *key, const char *
     if (digits == NULL) return VIEW_NULL;
     for (uint32_t i = 0; i < text.size; i++)
         digits[i] = text.data[i] == '+' ? '-' : text.data[i] == '/' ? '_' : text.data[i];
-    struct view number = sasl_unbase64url(arena, view_of(digits, text.size));
+    struct view number = view_unbase64url(arena, view_of(digits, text.size));
     while (number.size > 0 && number.data[0] == 0)
         number = view_of(number.data + 1, number.size - 1);
     return number;
@@ -26,7 +26,7 @@ static const char *coordinate(struct arena *arena, struct view number, uint32_t 
     uint8_t *bytes = number.size > 0 && number.size <= size ? arena_get(arena, size) : NULL;
     if (bytes == NULL) return NULL;
     memcpy(bytes + size - number.size, number.data, number.size);
-    return sasl_string(sasl_base64url(arena, view_of(bytes, size)));
+    return view_string(view_base64url(arena, view_of(bytes, size)));
 }
 
 static struct view ec_key(struct arena *arena, json_object *key)
@@ -39,8 +39,8 @@ static struct view ec_key(struct arena *arena, json_object *key)
     const char *x = coordinate(arena, number_of(arena, key, "x"), size);
     const char *y = coordinate(arena, number_of(arena, key, "y"), size);
     if (x == NULL || y == NULL) return VIEW_NULL;
-    return sasl_format(arena, "{\"kty\":\"EC\",\"crv\":\"%.*s\",\"x\":\"%s\",\"y\":\"%s\"}",
-                       SASL_ARG(curve), x, y);
+    return view_format(arena, "{\"kty\":\"EC\",\"crv\":\"%.*s\",\"x\":\"%s\",\"y\":\"%s\"}",
+                       VIEW_ARG(curve), x, y);
 }
 
 static struct view rsa_key(struct arena *arena, json_object *key)
@@ -49,9 +49,9 @@ static struct view rsa_key(struct arena *arena, json_object *key)
     bool strong =
         modulus.size > RSA_MIN_BYTES || (modulus.size == RSA_MIN_BYTES && modulus.data[0] >= 0x80);
     if (!strong || exponent.size == 0) return VIEW_NULL;
-    return sasl_format(arena, "{\"kty\":\"RSA\",\"n\":\"%s\",\"e\":\"%s\"}",
-                       sasl_string(sasl_base64url(arena, modulus)),
-                       sasl_string(sasl_base64url(arena, exponent)));
+    return view_format(arena, "{\"kty\":\"RSA\",\"n\":\"%s\",\"e\":\"%s\"}",
+                       view_string(view_base64url(arena, modulus)),
+                       view_string(view_base64url(arena, exponent)));
 }
 
 struct view jwk_public_part(struct arena *arena, json_object *key)

@@ -99,7 +99,7 @@ static const char *install(struct jwks *jwks, struct arena *arena, struct view t
         set.keys[set.count].json = key;
         if (json.size > 0 && !arena->failed)
             set.keys[set.count].jwk =
-                jwks->lib.cjose_jwk_import(sasl_string(json), json.size, &error);
+                jwks->lib.cjose_jwk_import(view_string(json), json.size, &error);
         set.count += eddsa_is_key(key) || set.keys[set.count].jwk != NULL;
     }
     if (arena->failed) {
@@ -198,7 +198,7 @@ struct jwks *jwks_open(struct sasl_settings *settings)
     } else if (!jwks->endpoint.path.null) {
         error = read_keys(jwks, settings->arena);
         if (error != NULL)
-            (void)sasl_settings_fail(settings, SETTING ": %s: %s", sasl_string(jwks->endpoint.path),
+            (void)sasl_settings_fail(settings, SETTING ": %s: %s", view_string(jwks->endpoint.path),
                                      error);
     }
     return jwks;

@@ -9,10 +9,10 @@
 
 json_object *jwt_json(struct view text)
 {
-    (void)sasl_skip(&text, "\xef\xbb\xbf");
+    (void)view_skip(&text, "\xef\xbb\xbf");
     text = config_trim(text);
     /* json-c cuts a member name at NUL, so "sub\u0000x" would replace "sub". */
-    if (text.size == 0 || sasl_contains(text, "\\u0000")) return NULL;
+    if (text.size == 0 || view_contains(text, "\\u0000")) return NULL;
     json_tokener *tokener = json_tokener_new_ex(JSON_DEPTH_MAX);
     if (tokener == NULL) return NULL;
     json_tokener_set_flags(tokener, JSON_TOKENER_STRICT | JSON_TOKENER_VALIDATE_UTF8);
@@ -85,13 +85,13 @@ bool jwt_parse(struct arena *arena, struct view text, struct jwt *out)
     while (text.size > 1 && text.data[text.size - 1] == '=' && text.data[text.size - 2] != '.')
         text.size--;
     out->text = text;
-    struct view header = sasl_unbase64url(arena, sasl_until(&text, '.'));
-    struct view claims = sasl_unbase64url(arena, sasl_until(&text, '.'));
+    struct view header = view_unbase64url(arena, view_until(&text, '.'));
+    struct view claims = view_unbase64url(arena, view_until(&text, '.'));
     out->header = jwt_json(header);
     out->claims = jwt_json(claims);
     out->has_duplicate = has_duplicate(header, out->header) || has_duplicate(claims, out->claims);
     out->is_signed = text.size > 0;
-    return out->header != NULL && out->claims != NULL && !sasl_unbase64url(arena, text).null;
+    return out->header != NULL && out->claims != NULL && !view_unbase64url(arena, text).null;
 }
 
 void jwt_release(struct jwt *jwt)
@@ -105,7 +105,7 @@ void jwt_release(struct jwt *jwt)
 static struct view option_or(struct sasl_settings *settings, const char *name, const char *fallback)
 {
     struct view value = config_trim(jaas_option(&settings->jaas, JAAS_OAUTHBEARER, name));
-    return value.size > 0 ? sasl_copy(settings->arena, value) : view_of_string(fallback);
+    return value.size > 0 ? view_copy(settings->arena, value) : view_of_string(fallback);
 }
 
 static void open_unsecured(struct sasl_settings *settings, struct jwt_validator *out)
@@ -139,11 +139,11 @@ static struct view expected(struct sasl_settings *settings, const char *name, co
 static bool wants_verification(struct sasl_settings *settings)
 {
     struct view handler = sasl_setting(settings, "sasl.server.callback.handler.class");
-    if (handler.size > 0) return !sasl_contains(handler, "Unsecured");
+    if (handler.size > 0) return !view_contains(handler, "Unsecured");
     return !sasl_setting(settings, "sasl.oauthbearer.jwks.endpoint.url").null ||
            sasl_setting(settings, "sasl.oauthbearer.expected.audience").size > 0 ||
            sasl_setting(settings, "sasl.oauthbearer.expected.issuer").size > 0 ||
-           sasl_contains(sasl_setting(settings, "sasl.oauthbearer.jwt.validator.class"), "Broker");
+           view_contains(sasl_setting(settings, "sasl.oauthbearer.jwt.validator.class"), "Broker");
 }
 
 struct jwt_validator *jwt_validator_open(struct sasl_settings *settings)
@@ -220,7 +220,7 @@ static const char *validate_form(const struct jwt_validator *validator, const st
     struct view content = jwt_string(jwt->header, "cty");
     json_object *audiences = json_object_object_get(jwt->claims, "aud");
     if (jwt->has_duplicate) return "the token has a duplicate header or claim";
-    if (sasl_is_ignoring_case(content, "JWT") || sasl_is_ignoring_case(content, "application/jwt"))
+    if (view_is_ignoring_case(content, "JWT") || view_is_ignoring_case(content, "application/jwt"))
         return "nested tokens are not supported";
     if (!is_absent_or_string(jwt->header, "kid") || !is_absent_or_string(jwt->claims, "iss") ||
         !is_absent_or_string(jwt->claims, "sub") || !is_absent_or_string(jwt->claims, "jti"))
@@ -268,7 +268,7 @@ static const char *validate_signed(const struct jwt_validator *validator, const 
         return "the iss claim is not sasl.oauthbearer.expected.issuer";
     if (validator->strimzi.checks_type && !strimzi_is_access_token(jwt))
         return "the typ or token_type claim is not Bearer; see oauth.check.access.token.type";
-    if (!scopes_valid(json_object_object_get(jwt->claims, sasl_string(validator->scope_claim))))
+    if (!scopes_valid(json_object_object_get(jwt->claims, view_string(validator->scope_claim))))
         return "the scope claim has a blank or duplicate value";
     if (has_unverified_email(validator, jwt))
         return "the identity provider has not verified the email address";
@@ -284,12 +284,12 @@ static const char *validate_unsigned(const struct jwt_validator *validator,
     if (jwt->is_signed || !view_is(jwt_string(jwt->header, "alg"), "none"))
         return "the token is signed, but sasl.oauthbearer.jwks.endpoint.url is not set";
     for (struct view rest = validator->required_scope; !rest.null;) {
-        struct view scope = sasl_until(&rest, ' ');
-        if (scope.size == 0 || jwt_has(jwt->claims, sasl_string(validator->scope_claim), scope))
+        struct view scope = view_until(&rest, ' ');
+        if (scope.size == 0 || jwt_has(jwt->claims, view_string(validator->scope_claim), scope))
             continue;
-        exchange->message = sasl_string(
-            sasl_format(&exchange->arena, "{\"status\":\"insufficient_scope\", \"scope\":\"[%s]\"}",
-                        sasl_string(validator->required_scope)));
+        exchange->message = view_string(
+            view_format(&exchange->arena, "{\"status\":\"insufficient_scope\", \"scope\":\"[%s]\"}",
+                        view_string(validator->required_scope)));
         return "a required scope is missing";
     }
     return NULL;
@@ -303,13 +303,13 @@ const char *jwt_validate(const struct jwt_validator *validator,
                                                 : validate_unsigned(validator, jwt, exchange);
     if (error == NULL) error = jwt_admit(validator, jwt, &exchange->arena);
     if (error != NULL) return error;
-    struct view subject = jwt_string(jwt->claims, sasl_string(validator->subject_claim));
+    struct view subject = jwt_string(jwt->claims, view_string(validator->subject_claim));
     if (validator->strimzi.names_user)
         subject = strimzi_user(validator, jwt, &exchange->arena);
     else if (validator->keys != NULL) /* Kafka trims the subject of a signed token only. */
         subject = config_trim(subject);
     if (config_trim(subject).size == 0) return "the subject claim is missing or blank";
-    exchange->user = sasl_copy(&exchange->arena, subject);
+    exchange->user = view_copy(&exchange->arena, subject);
     exchange->groups = jwt_groups(validator, jwt, &exchange->arena);
     exchange->expiry_wall_ms = jwt_time_ms(jwt, "exp");
     return validate_times(validator, jwt, exchange->wall_ms);

@@ -14,7 +14,7 @@ static bool next_requirement(struct view *rest, struct requirement *out)
 {
     struct view item;
     if (!config_list_next(rest, &item)) return false;
-    out->claim = config_trim(sasl_until(&item, '='));
+    out->claim = config_trim(view_until(&item, '='));
     out->value = item.null ? VIEW_EMPTY : config_trim(item);
     return true;
 }
@@ -25,10 +25,10 @@ static bool is_well_formed(struct view claims)
     struct requirement next;
     for (struct view rest = config_list(claims); next_requirement(&rest, &next);)
         if (next.claim.size == 0 || next.value.size == 0 || next.value.data[0] == '=' ||
-            (sasl_contains(next.value, ";") && sasl_contains(next.value, "=")))
+            (view_contains(next.value, ";") && view_contains(next.value, "=")))
             return false;
-    return !sasl_contains(claims, "\"") && !sasl_contains(claims, "'") &&
-           !sasl_contains(claims, " #");
+    return !view_contains(claims, "\"") && !view_contains(claims, "'") &&
+           !view_contains(claims, " #");
 }
 
 /* Most providers generate `sub`, but Okta puts a person's login name there. */
@@ -47,7 +47,7 @@ void jwt_admission_open(struct sasl_settings *settings, struct jwt_validator *ou
             settings, REQUIRED_CLAIMS
             " must have the form NAME=VALUE,NAME=VALUE, without quotes or a comment");
     out->names.shared = sasl_setting(settings, SHARED_USERS);
-    if (sasl_contains(out->names.shared, ",User:") || sasl_contains(out->names.shared, ", User:"))
+    if (view_contains(out->names.shared, ",User:") || view_contains(out->names.shared, ", User:"))
         (void)sasl_settings_fail(settings, SHARED_USERS
                                  " must have semicolons between its names, as super.users has");
     out->names.may_collide = names_may_collide(out);
@@ -70,7 +70,7 @@ static bool is_value(json_object *member, struct view value)
 static bool has_word(struct view words, struct view word)
 {
     while (!words.null)
-        if (view_equal(sasl_until(&words, ' '), word)) return true;
+        if (view_equal(view_until(&words, ' '), word)) return true;
     return false;
 }
 
@@ -87,7 +87,7 @@ static bool is_met(const struct jwt_validator *validator,
                    struct arena *arena)
 {
     json_object *claim = NULL;
-    if (!jwt_find_claim(jwt->claims, sasl_string(sasl_copy(arena, wanted.claim)), &claim))
+    if (!jwt_find_claim(jwt->claims, view_string(view_copy(arena, wanted.claim)), &claim))
         return false;
     if (json_object_is_type(claim, json_type_string) && lists_scopes(validator, wanted.claim) &&
         has_word(view_of_string(json_object_get_string(claim)), wanted.value))
@@ -120,9 +120,9 @@ const char *jwt_admit(const struct jwt_validator *validator,
     for (struct view rest = config_list(validator->required_claims);
          next_requirement(&rest, &next);)
         if (!has_any_value(validator, jwt, next.claim, arena))
-            return sasl_string(
-                sasl_format(arena, "the %.*s claim is missing, or has no value of " REQUIRED_CLAIMS,
-                            SASL_ARG(next.claim)));
+            return view_string(
+                view_format(arena, "the %.*s claim is missing, or has no value of " REQUIRED_CLAIMS,
+                            VIEW_ARG(next.claim)));
     return NULL;
 }
 
@@ -139,5 +139,5 @@ bool sasl_profile_admits_strangers(const struct sasl_profile *profile)
         return false;
     return view_is(validator->issuer, "https://accounts.google.com") ||
            view_is(validator->issuer, "accounts.google.com") ||
-           sasl_contains(jwks_endpoint(validator->keys)->url, "://www.googleapis.com/oauth2/");
+           view_contains(jwks_endpoint(validator->keys)->url, "://www.googleapis.com/oauth2/");
 }

@@ -93,7 +93,7 @@ static struct view groups_of(json_object *claim, struct arena *arena)
 {
     if (!json_object_is_type(claim, json_type_array)) {
         struct view name = name_of(claim);
-        if (name.size == 0 || strpbrk(sasl_string(name), ",;|[ \t\n") != NULL)
+        if (name.size == 0 || strpbrk(view_string(name), ",;|[ \t\n") != NULL)
             return ACL_GROUPS_UNKNOWN; /* It could be a list. */
         return acl_groups_of(arena, &name, 1);
     }
@@ -110,7 +110,7 @@ struct view jwt_groups(const struct jwt_validator *validator,
                        const struct jwt *jwt,
                        struct arena *arena)
 {
-    const char *name = sasl_string(validator->groups_claim);
+    const char *name = view_string(validator->groups_claim);
     json_object *claim = NULL;
     if (validator->groups_claim.size == 0) return ACL_GROUPS_UNREAD;
     if (jwt->has_duplicate || is_held_elsewhere(jwt->claims, name)) return ACL_GROUPS_UNKNOWN;

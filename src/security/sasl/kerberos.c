@@ -53,7 +53,7 @@ static gss_buffer_desc buffer_of(struct view bytes)
 static struct view take_buffer(const struct kerberos *k, gss_buffer_desc *buffer)
 {
     OM_uint32 ignored;
-    struct view copy = sasl_copy(k->arena, view_of(buffer->value, (uint32_t)buffer->length));
+    struct view copy = view_copy(k->arena, view_of(buffer->value, (uint32_t)buffer->length));
     (void)k->lib->gss_release_buffer(&ignored, buffer);
     return copy;
 }
@@ -66,7 +66,7 @@ static const char *last_error(const struct kerberos *k)
     (void)k->lib->gss_display_status(&ignored, detailed ? k->minor : k->major,
                                      detailed ? GSS_C_MECH_CODE : GSS_C_GSS_CODE, GSS_C_NO_OID,
                                      &more, &text);
-    return sasl_string(take_buffer(k, &text));
+    return view_string(take_buffer(k, &text));
 }
 
 static bool import_name(struct kerberos *k, struct view text, gss_OID type, gss_name_t *out)
@@ -86,10 +86,10 @@ static bool acquire(struct kerberos *k,
     gss_key_value_set_desc store = {.elements = elements};
     if (!config->keytab.null)
         elements[store.count++] = (gss_key_value_element_desc){
-            usage == GSS_C_ACCEPT ? "keytab" : "client_keytab", sasl_string(config->keytab)};
+            usage == GSS_C_ACCEPT ? "keytab" : "client_keytab", view_string(config->keytab)};
     if (!config->ticket_cache.null)
         elements[store.count++] =
-            (gss_key_value_element_desc){"ccache", sasl_string(config->ticket_cache)};
+            (gss_key_value_element_desc){"ccache", view_string(config->ticket_cache)};
     if (!config->principal.null &&
         !import_name(k, config->principal, *k->lib->GSS_C_NT_USER_NAME, &name))
         return false;
@@ -128,7 +128,7 @@ static struct kerberos_config *open_config(struct sasl_settings *settings)
     config->functions = lib;
     config->principal = jaas_option(&settings->jaas, JAAS_KERBEROS, "principal");
     config->keytab = jaas_option(&settings->jaas, JAAS_KERBEROS, "keyTab");
-    (void)(sasl_skip(&config->keytab, "file://") || sasl_skip(&config->keytab, "file:"));
+    (void)(view_skip(&config->keytab, "file://") || view_skip(&config->keytab, "file:"));
     config->ticket_cache = VIEW_NULL;
     return config;
 }
@@ -140,7 +140,7 @@ static struct view default_realm(const struct functions *lib, struct arena *aren
     struct view realm = VIEW_NULL;
     if (lib->krb5_init_context(&context) != 0) return realm;
     if (lib->krb5_get_default_realm(context, &name) == 0)
-        realm = sasl_copy(arena, view_of_string(name));
+        realm = view_copy(arena, view_of_string(name));
     lib->krb5_free_default_realm(context, name);
     lib->krb5_free_context(context);
     return realm;
@@ -166,8 +166,8 @@ static bool has_key(const struct kerberos_config *config, krb5_context context, 
     krb5_principal principal = NULL;
     krb5_keytab keytab;
     krb5_keytab_entry entry;
-    if (lib->krb5_kt_resolve(context, sasl_string(config->keytab), &keytab) != 0) return false;
-    bool found = lib->krb5_parse_name(context, sasl_string(config->principal), &principal) == 0 &&
+    if (lib->krb5_kt_resolve(context, view_string(config->keytab), &keytab) != 0) return false;
+    bool found = lib->krb5_parse_name(context, view_string(config->principal), &principal) == 0 &&
                  lib->krb5_kt_get_entry(context, keytab, principal, 0, type, &entry) == 0;
     if (found) (void)lib->krb5_free_keytab_entry_contents(context, &entry);
     lib->krb5_free_principal(context, principal);
@@ -207,7 +207,7 @@ struct kerberos_config *kerberos_server_open(struct sasl_settings *settings)
                                  "Krb5LoginModule needs the JAAS options principal and keyTab");
     else if (!acquire(&k, config, GSS_C_ACCEPT))
         (void)sasl_settings_fail(settings, "the JAAS option keyTab: %s: %s",
-                                 sasl_string(config->keytab), last_error(&k));
+                                 view_string(config->keytab), last_error(&k));
     else if (settings->as_kafka && accepts_types_that_java_rejects(config))
         (void)sasl_settings_fail(
             settings,
@@ -234,7 +234,7 @@ struct kerberos_config *kerberos_client_open(struct sasl_settings *settings)
     config->ticket_cache =
         config->keytab.null
             ? jaas_option(&settings->jaas, JAAS_KERBEROS, "ticketCache")
-            : sasl_format(settings->arena, "MEMORY:dohle-%.*s", SASL_ARG(config->principal));
+            : view_format(settings->arena, "MEMORY:dohle-%.*s", VIEW_ARG(config->principal));
     return config;
 }
 
@@ -280,9 +280,9 @@ static struct view java_server_name(const struct kerberos *k, struct view servic
     char name[NI_MAXHOST], **realms = NULL;
     if (lib->krb5_init_context(&context) != 0) return VIEW("");
     bool canonicalize = library_default(lib, context, "dns_canonicalize_hostname", true);
-    java_host_name(sasl_string(sasl_format(k->arena, "%.*s", SASL_ARG(host))), canonicalize, name);
+    java_host_name(view_string(view_format(k->arena, "%.*s", VIEW_ARG(host))), canonicalize, name);
     bool mapped = lib->krb5_get_host_realm(context, name, &realms) == 0 && realms[0][0] != '\0';
-    struct view principal = sasl_format(k->arena, "%s/%s%s%s", sasl_string(service), name,
+    struct view principal = view_format(k->arena, "%s/%s%s%s", view_string(service), name,
                                         mapped ? "@" : "", mapped ? realms[0] : "");
     (void)lib->krb5_free_host_realm(context, realms);
     lib->krb5_free_context(context);
@@ -397,7 +397,7 @@ static const char *start_context(struct sasl_exchange *exchange, struct kerberos
     (void)k->lib->gss_delete_sec_context(&k->minor, &k->context, GSS_C_NO_BUFFER);
     (void)k->lib->gss_release_name(&k->minor, &k->peer);
     struct view target =
-        sasl_format(k->arena, "%s@%.*s", sasl_string(service), SASL_ARG(exchange->host));
+        view_format(k->arena, "%s@%.*s", view_string(service), VIEW_ARG(exchange->host));
     if (import_name(k, target, *k->lib->GSS_C_NT_HOSTBASED_SERVICE, &k->peer))
         exchange->output = initiate(k, VIEW(""));
     return GSS_ERROR(k->major) ? error : NULL;

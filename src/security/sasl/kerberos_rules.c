@@ -29,7 +29,7 @@ static struct rewrite *compile(struct sasl_settings *settings, struct view patte
 
 static bool format_valid(const struct kerberos_rule *rule)
 {
-    for (struct view rest = rule->format; (void)sasl_until(&rest, '$'), !rest.null;)
+    for (struct view rest = rule->format; (void)view_until(&rest, '$'), !rest.null;)
         if (rest.size == 0 || rest.data[0] < '0' || rest.data[0] - '0' > rule->parts ||
             (rest.size > 1 && isdigit(rest.data[1])))
             return false;
@@ -39,17 +39,17 @@ static bool format_valid(const struct kerberos_rule *rule)
 static bool parse_rule(struct sasl_settings *settings, struct view text, struct kerberos_rule *rule)
 {
     if (view_is(text, "DEFAULT")) return true;
-    if (!sasl_skip(&text, "RULE:[") || !config_parse_int64(sasl_until(&text, ':'), &rule->parts))
+    if (!view_skip(&text, "RULE:[") || !config_parse_int64(view_until(&text, ':'), &rule->parts))
         return false;
-    rule->format = sasl_until(&text, ']');
-    if (sasl_skip(&text, "(")) rule->filter = compile(settings, sasl_until(&text, ')'), VIEW(""));
-    if (sasl_skip(&text, "s/")) {
-        struct view from = sasl_until(&text, '/'), to = sasl_until(&text, '/');
+    rule->format = view_until(&text, ']');
+    if (view_skip(&text, "(")) rule->filter = compile(settings, view_until(&text, ')'), VIEW(""));
+    if (view_skip(&text, "s/")) {
+        struct view from = view_until(&text, '/'), to = view_until(&text, '/');
         if (text.null) return false;
         rule->substitution = compile(settings, from, to);
-        rule->global = sasl_skip(&text, "g");
+        rule->global = view_skip(&text, "g");
     }
-    (void)sasl_skip(&text, "/");
+    (void)view_skip(&text, "/");
     rule->lower = view_is(text, "L");
     rule->upper = view_is(text, "U");
     return (rule->lower || rule->upper || view_is(text, "")) && rule->parts > 0 &&
@@ -83,12 +83,12 @@ void kerberos_rules_free(struct kerberos_rule *rules)
 
 static struct view expand(struct arena *arena, struct view format, const struct view *parts)
 {
-    struct view text = sasl_until(&format, '$');
+    struct view text = view_until(&format, '$');
     while (!format.null) {
-        struct view piece = sasl_until(&format, '$'),
+        struct view piece = view_until(&format, '$'),
                     after = view_of(piece.data + 1, piece.size - 1);
-        text = sasl_format(arena, "%.*s%.*s%.*s", SASL_ARG(text),
-                           SASL_ARG(parts[piece.data[0] - '0']), SASL_ARG(after));
+        text = view_format(arena, "%.*s%.*s%.*s", VIEW_ARG(text),
+                           VIEW_ARG(parts[piece.data[0] - '0']), VIEW_ARG(after));
     }
     return text;
 }
@@ -117,10 +117,10 @@ struct view kerberos_rules_apply(const struct kerberos_config *config,
                                  struct view principal)
 {
     struct view parts[3] = {principal}; /* Realm, primary, instance. */
-    parts[2] = sasl_until(&parts[0], '@');
-    parts[1] = sasl_until(&parts[2], '/');
+    parts[2] = view_until(&parts[0], '@');
+    parts[1] = view_until(&parts[2], '/');
     /* A backslash quotes a separator inside a part. */
-    if (parts[0].null || sasl_contains(principal, "\\") || sasl_contains(parts[2], "/"))
+    if (parts[0].null || view_contains(principal, "\\") || view_contains(parts[2], "/"))
         return VIEW_NULL;
     for (const struct kerberos_rule *rule = config->rules; rule != NULL; rule = rule->next) {
         if (rule->parts == 0 && view_equal(parts[0], config->realm)) return parts[1];

@@ -21,7 +21,7 @@ struct oauth_login {
 static struct view take_text(struct arena *arena, struct out *out)
 {
     if (out->failed) arena->failed = true;
-    struct view text = sasl_copy(arena, view_of(out->text, (uint32_t)out->size_bytes));
+    struct view text = view_copy(arena, view_of(out->text, (uint32_t)out->size_bytes));
     out_free(out);
     return text;
 }
@@ -36,7 +36,7 @@ static void put_name(struct out *out, struct view name)
 /* An option that is given twice has its last value. */
 static bool applies(const struct sasl_settings *settings, const struct jaas_option *option)
 {
-    return jaas_option(&settings->jaas, JAAS_OAUTHBEARER, sasl_string(option->name)).data ==
+    return jaas_option(&settings->jaas, JAAS_OAUTHBEARER, view_string(option->name)).data ==
            option->value.data;
 }
 
@@ -45,22 +45,22 @@ static void put_claim(struct sasl_settings *settings,
                       const struct jaas_option *option)
 {
     struct view name = option->name, value = option->value;
-    if (sasl_skip(&name, "unsecuredLoginStringClaim_")) {
+    if (view_skip(&name, "unsecuredLoginStringClaim_")) {
         put_name(out, name);
         out_quoted(out, value);
-    } else if (sasl_skip(&name, "unsecuredLoginNumberClaim_")) {
+    } else if (view_skip(&name, "unsecuredLoginNumberClaim_")) {
         double number = 0;
         if (!config_parse_double(value, &number))
             (void)sasl_settings_fail(settings, "the JAAS option %s must be a number",
-                                     sasl_string(option->name));
+                                     view_string(option->name));
         put_name(out, name);
         out_double(out, number);
-    } else if (sasl_skip(&name, "unsecuredLoginListClaim_")) {
+    } else if (view_skip(&name, "unsecuredLoginListClaim_")) {
         char separator = (char)value.data[0];
         put_name(out, name);
         out_char(out, '[');
-        for ((void)sasl_until(&value, separator); value.size > 0;) {
-            out_quoted(out, sasl_until(&value, separator));
+        for ((void)view_until(&value, separator); value.size > 0;) {
+            out_quoted(out, view_until(&value, separator));
             if (value.size > 0) out_char(out, ',');
         }
         out_char(out, ']');
@@ -80,8 +80,8 @@ static void open_unsecured(struct sasl_settings *settings, struct oauth_login *l
     for (const struct jaas_option *o = settings->jaas.options; o != NULL; o = o->next)
         if (o->module == JAAS_OAUTHBEARER && applies(settings, o)) put_claim(settings, &out, o);
     for (struct view rest = sasl_setting(settings, "sasl.oauthbearer.config"); !rest.null;) {
-        struct view word = sasl_until(&rest, ' '); /* librdkafka's form. */
-        if (!sasl_skip(&word, "principal=")) continue;
+        struct view word = view_until(&rest, ' '); /* librdkafka's form. */
+        if (!view_skip(&word, "principal=")) continue;
         put_name(&out, VIEW("sub"));
         out_quoted(&out, word);
     }
@@ -109,7 +109,7 @@ static void set_client_secret(struct sasl_settings *settings,
         (void)sasl_settings_fail(
             settings, SETTING
             " needs sasl.oauthbearer.client.credentials.client.id and .secret, or sasl.oauthbearer.assertion.claim.iss or .file");
-    if (sasl_is_ignoring_case(sasl_setting(settings, "sasl.oauthbearer.header.urlencode"),
+    if (view_is_ignoring_case(sasl_setting(settings, "sasl.oauthbearer.header.urlencode"),
                               "true")) {
         id = grant_encode(arena, id);
         secret = grant_encode(arena, secret);
@@ -131,22 +131,22 @@ static void open_grant(struct sasl_settings *settings, struct oauth_login *login
         !(login->source.refresh_factor >= 0.5 && login->source.refresh_factor <= 1))
         (void)sasl_settings_fail(settings,
                                  "sasl.login.refresh.window.factor must be from 0.5 to 1");
-    if (sasl_contains(sasl_setting(settings, "sasl.oauthbearer.jwt.retriever.class"),
+    if (view_contains(sasl_setting(settings, "sasl.oauthbearer.jwt.retriever.class"),
                       "JwtBearer")) {
         struct view grant = grant_encode(arena, VIEW(URN "grant-type:jwt-bearer"));
         login->source.assertion = assertion_open(settings);
         login->source.endpoint.form =
-            sasl_format(arena, "grant_type=%s%s&assertion=", sasl_string(grant), scope);
+            view_format(arena, "grant_type=%s%s&assertion=", view_string(grant), scope);
     } else if (assertion_configured(settings)) {
         login->source.assertion = assertion_open(settings);
         login->source.endpoint.form =
-            sasl_format(arena, "grant_type=client_credentials%s%s%s&client_assertion=", scope,
+            view_format(arena, "grant_type=client_credentials%s%s%s&client_assertion=", scope,
                         grant_field(arena, "client_id", id),
                         grant_field(arena, "client_assertion_type",
                                     VIEW(URN "client-assertion-type:jwt-bearer")));
     } else {
         set_client_secret(settings, id, &login->source);
-        login->source.endpoint.form = sasl_format(arena, "grant_type=client_credentials%s", scope);
+        login->source.endpoint.form = view_format(arena, "grant_type=client_credentials%s", scope);
     }
     login->cache = token_cache_open(&login->source, arena);
 }
@@ -160,9 +160,9 @@ struct oauth_login *oauth_login_open(struct sasl_settings *settings)
     out_init(&out, settings->arena->mem);
     for (const struct jaas_option *o = settings->jaas.options; o != NULL; o = o->next) {
         struct view name = o->name;
-        if ((sasl_skip(&name, "extension_") || sasl_skip(&name, "unsecuredLoginExtension_")) &&
+        if ((view_skip(&name, "extension_") || view_skip(&name, "unsecuredLoginExtension_")) &&
             applies(settings, o))
-            out_format(&out, "%s=%s\x01", sasl_string(name), sasl_string(o->value));
+            out_format(&out, "%s=%s\x01", view_string(name), view_string(o->value));
     }
     login->extensions = take_text(settings->arena, &out);
     struct view handler = sasl_setting(settings, "sasl.login.callback.handler.class");
@@ -171,7 +171,7 @@ struct oauth_login *oauth_login_open(struct sasl_settings *settings)
             settings,
             "without sasl.login.callback.handler.class Kafka ignores " SETTING
             " and sends an unsigned token, but Dohle requests one; set Kafka's OAuthBearerLoginCallbackHandler, or remove the URL");
-    if (handler.size > 0 ? sasl_contains(handler, "Unsecured")
+    if (handler.size > 0 ? view_contains(handler, "Unsecured")
                          : sasl_setting(settings, SETTING).null)
         open_unsecured(settings, login);
     else if (endpoint_open(settings, SETTING, &login->source.endpoint) &&
@@ -197,11 +197,11 @@ static const char *unsigned_token(struct sasl_exchange *exchange, struct view *t
     long long issued = exchange->wall_ms / 1000 - 1, expiry = issued + 2 + login->lifetime_seconds;
     if (login->claims.size == 0)
         return "neither " SETTING " nor the JAAS option unsecuredLoginStringClaim_sub is set";
-    struct view claims = sasl_format(arena, "{\"iat\":%lld,\"exp\":%lld%s}", issued, expiry,
-                                     sasl_string(login->claims));
+    struct view claims = view_format(arena, "{\"iat\":%lld,\"exp\":%lld%s}", issued, expiry,
+                                     view_string(login->claims));
     *token =
-        sasl_format(arena, "%s.%s.", sasl_string(sasl_base64url(arena, VIEW("{\"alg\":\"none\"}"))),
-                    sasl_string(sasl_base64url(arena, claims)));
+        view_format(arena, "%s.%s.", view_string(view_base64url(arena, VIEW("{\"alg\":\"none\"}"))),
+                    view_string(view_base64url(arena, claims)));
     return NULL;
 }
 
@@ -218,7 +218,7 @@ static enum sasl_status current_token(struct sasl_exchange *exchange, struct vie
     const char *error = endpoint_read(&login->source.endpoint, &exchange->arena, token);
     if (error != NULL)
         return sasl_fail(exchange,
-                         sasl_string(sasl_format(&exchange->arena, SETTING ": %s", error)));
+                         view_string(view_format(&exchange->arena, SETTING ": %s", error)));
     *token = config_trim(*token);
     return SASL_CONTINUE;
 }
@@ -240,7 +240,7 @@ enum sasl_status oauth_client_step(struct sasl_exchange *exchange, struct view t
     struct view *sent = exchange->state = arena_get(&exchange->arena, sizeof(*sent));
     if (sent != NULL) *sent = bearer;
     exchange->output =
-        sasl_format(&exchange->arena, "n,,\001auth=Bearer %.*s\001%s\001", SASL_ARG(bearer),
-                    login != NULL ? sasl_string(login->extensions) : "");
+        view_format(&exchange->arena, "n,,\001auth=Bearer %.*s\001%s\001", VIEW_ARG(bearer),
+                    login != NULL ? view_string(login->extensions) : "");
     return SASL_CONTINUE;
 }

@@ -8,16 +8,16 @@
 static struct view bearer_token(struct view rest, struct view *authzid)
 {
     struct view auth = VIEW_NULL;
-    if (!sasl_gs2_header(&rest, authzid) || !sasl_skip(&rest, "\x01")) return VIEW_NULL;
+    if (!sasl_gs2_header(&rest, authzid) || !view_skip(&rest, "\x01")) return VIEW_NULL;
     while (!view_is(rest, "\x01")) {
-        struct view value = sasl_until(&rest, '\x01'), key = sasl_until(&value, '=');
-        if (rest.null || !sasl_is_letters(key) || !sasl_in_range(value, '\t', '~'))
+        struct view value = view_until(&rest, '\x01'), key = view_until(&value, '=');
+        if (rest.null || !view_is_letters(key) || !view_in_range(value, '\t', '~'))
             return VIEW_NULL;
         if (view_is(key, "auth")) auth = value;
     }
-    if (!sasl_is_ignoring_case(sasl_until(&auth, ' '), "bearer")) return VIEW_NULL;
+    if (!view_is_ignoring_case(view_until(&auth, ' '), "bearer")) return VIEW_NULL;
     auth = config_trim(auth);
-    return sasl_in_range(auth, '+', '~') ? auth : VIEW_NULL;
+    return view_in_range(auth, '+', '~') ? auth : VIEW_NULL;
 }
 
 /* False: the keys must be downloaded first. Sets `reason` if the token is invalid. */
@@ -58,7 +58,7 @@ enum sasl_status oauth_server_step(struct sasl_exchange *exchange, struct view t
         char requested[128], user[128];
         return sasl_reject(
             exchange,
-            sasl_string(sasl_format(
+            view_string(view_format(
                 &exchange->arena,
                 "Authentication failed: Client requested an authorization id (%s) that is different from the token's principal name (%s)",
                 say_bytes(authzid, requested, sizeof(requested)),

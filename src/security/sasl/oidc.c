@@ -17,9 +17,9 @@ static struct oidc_result fail(struct arena *arena,
                                const char *what,
                                const char *reason)
 {
-    struct view text = sasl_format(arena, "%s: %s", what, reason);
+    struct view text = view_format(arena, "%s: %s", what, reason);
     return arena->failed ? (struct oidc_result){REFRESH_UNAVAILABLE, "out of memory"}
-                         : (struct oidc_result){outcome, sasl_string(text)};
+                         : (struct oidc_result){outcome, view_string(text)};
 }
 
 static struct oidc_result refuse(const char *reason)
@@ -35,7 +35,7 @@ static struct oidc_result succeed(const struct arena *arena)
 
 static bool starts_with(struct view text, const char *prefix)
 {
-    return sasl_skip(&text, prefix);
+    return view_skip(&text, prefix);
 }
 
 /* ---- the provider ---------------------------------------------------------------------------- */
@@ -83,11 +83,11 @@ static struct oidc_result discover(const struct oidc_client *client,
     struct view issuer = client->profile->oauth->issuer, base = issuer, body;
     if (base.data[base.size - 1] == '/') base.size--;
     struct endpoint endpoint = endpoint_at(
-        client, sasl_format(arena, "%.*s/.well-known/openid-configuration", SASL_ARG(base)));
+        client, view_format(arena, "%.*s/.well-known/openid-configuration", VIEW_ARG(base)));
     const char *error = endpoint_read(&endpoint, arena, &body);
     if (error != NULL) return fail(arena, REFRESH_UNAVAILABLE, what, error);
     json_object *document = jwt_json(body);
-    out->url = sasl_copy(arena, jwt_string(document, name));
+    out->url = view_copy(arena, jwt_string(document, name));
     out->needs_secret_in_form = jwt_has(document, methods, VIEW("client_secret_post")) &&
                                 !jwt_has(document, methods, VIEW("client_secret_basic"));
     out->is_entra = json_object_object_get_ex(document, "tenant_region_scope", NULL);
@@ -95,8 +95,8 @@ static struct oidc_result discover(const struct oidc_client *client,
         starts_with(out->url, "https://") || (!endpoint.https && starts_with(out->url, "http://"));
     if (!view_equal(jwt_string(document, "issuer"), issuer))
         error = "its issuer is not sasl.oauthbearer.expected.issuer";
-    else if (!secure || !sasl_in_range(out->url, '!', '~'))
-        error = sasl_string(sasl_format(arena, "its %s is not an https URL", name));
+    else if (!secure || !view_in_range(out->url, '!', '~'))
+        error = view_string(view_format(arena, "its %s is not an https URL", name));
     json_object_put(document);
     return error != NULL ? fail(arena, REFRESH_UNAVAILABLE, what, error) : succeed(arena);
 }
@@ -115,7 +115,7 @@ static struct oidc_result request_tokens(const struct oidc_client *client,
         endpoint.authorization = grant_authorization(arena, grant_encode(arena, client->id),
                                                      grant_encode(arena, client->secret));
     else
-        endpoint.form = sasl_format(arena, "%s%s%s", sasl_string(form),
+        endpoint.form = view_format(arena, "%s%s%s", view_string(form),
                                     grant_field(arena, "client_id", client->id),
                                     grant_field(arena, "client_secret", client->secret));
     *out = grant_request(&endpoint, client->secret, arena);
@@ -136,20 +136,20 @@ static const char *validate_at(const struct sasl_profile *profile,
                                struct arena *arena,
                                struct oidc_tokens *out)
 {
-    if (!sasl_in_range(token, '+', '~')) return "it is missing or malformed";
+    if (!view_in_range(token, '+', '~')) return "it is missing or malformed";
     struct sasl_exchange exchange = {.mechanism = SASL_OAUTHBEARER,
                                      .profile = profile,
                                      .thread = SASL_THREAD_BLOCKING,
                                      .wall_ms = wall_ms};
     const char *error = NULL;
     arena_init(&exchange.arena, arena->mem, 0);
-    struct view message = sasl_format(arena, "n,,\001auth=Bearer %.*s\001\001", SASL_ARG(token));
+    struct view message = view_format(arena, "n,,\001auth=Bearer %.*s\001\001", VIEW_ARG(token));
     if (sasl_step(&exchange, message) == SASL_COMPLETE) {
-        out->user = sasl_copy(arena, exchange.user);
+        out->user = view_copy(arena, exchange.user);
         out->access_token = token;
         out->expiry_wall_ms = exchange.expiry_wall_ms;
     } else {
-        error = sasl_string(sasl_format(arena, "%s", exchange.reason));
+        error = view_string(view_format(arena, "%s", exchange.reason));
     }
     sasl_exchange_free(&exchange);
     return error;
@@ -266,7 +266,7 @@ static struct oidc_result accept_grant(const struct oidc_client *client,
     if (error == NULL) return succeed(arena);
     if (use_id) return fail_token(client, arena, "the ID token is invalid", error);
     if (!addressed)
-        error = sasl_string(sasl_format(
+        error = view_string(view_format(
             arena,
             "%s; to use the ID token instead, add the console's client id to sasl.oauthbearer.expected.audience",
             error));
@@ -278,7 +278,7 @@ static struct oidc_result accept_grant(const struct oidc_client *client,
 bool oidc_has_scope(const struct oidc_client *client, const char *scope)
 {
     for (struct view rest = client->scope; !rest.null;)
-        if (view_is(sasl_until(&rest, ' '), scope)) return true;
+        if (view_is(view_until(&rest, ' '), scope)) return true;
     return false;
 }
 
@@ -287,9 +287,9 @@ const char *oidc_check_parameters(struct view parameters)
     static const char own[] = "client_id,code_challenge,code_challenge_method,nonce,redirect_uri,"
                               "response_mode,response_type,scope,state";
     while (parameters.size > 0) {
-        struct view pair = sasl_until(&parameters, '&'), value = pair,
-                    name = sasl_until(&value, '=');
-        if (name.size == 0 || value.null || !sasl_in_range(pair, '$', '~'))
+        struct view pair = view_until(&parameters, '&'), value = pair,
+                    name = view_until(&value, '=');
+        if (name.size == 0 || value.null || !view_in_range(pair, '$', '~'))
             return "must have the form NAME=VALUE&NAME=VALUE, with percent-encoded values";
         if (config_list_has(view_of_string(own), name))
             return "must not have a parameter that the console sets itself, such as scope or state";
@@ -307,11 +307,11 @@ static const char *further_parameters(const struct oidc_client *client,
     const char *text = "";
     bool consent = oidc_has_scope(client, "offline_access") && !provider->is_entra;
     for (struct view rest = client->parameters; rest.size > 0;) {
-        struct view pair = sasl_until(&rest, '&'), value = pair;
-        if (view_is(sasl_until(&value, '='), "prompt")) consent = false;
-        if (value.size > 0) text = sasl_string(sasl_format(arena, "%s&%.*s", text, SASL_ARG(pair)));
+        struct view pair = view_until(&rest, '&'), value = pair;
+        if (view_is(view_until(&value, '='), "prompt")) consent = false;
+        if (value.size > 0) text = view_string(view_format(arena, "%s&%.*s", text, VIEW_ARG(pair)));
     }
-    return consent ? sasl_string(sasl_format(arena, "%s&prompt=consent", text)) : text;
+    return consent ? view_string(view_format(arena, "%s&prompt=consent", text)) : text;
 }
 
 /* ---- the flow -------------------------------------------------------------------------------- */
@@ -321,8 +321,8 @@ static struct view derive(const struct oidc_client *client,
                           struct view ticket,
                           struct arena *arena)
 {
-    struct view input = sasl_format(arena, "%s %.*s", purpose, SASL_ARG(ticket));
-    return sasl_base64url(arena, sasl_hmac(arena, SASL_SCRAM_SHA_256, client->id, input));
+    struct view input = view_format(arena, "%s %.*s", purpose, VIEW_ARG(ticket));
+    return view_base64url(arena, sasl_hmac(arena, SASL_SCRAM_SHA_256, client->id, input));
 }
 
 struct oidc_result oidc_begin(const struct oidc_client *client,
@@ -333,14 +333,14 @@ struct oidc_result oidc_begin(const struct oidc_client *client,
     struct provider provider = {0};
     struct oidc_result result = discover(client, "authorization_endpoint", arena, &provider);
     if (result.error != NULL) return result;
-    *ticket = sasl_format(arena, "%lld.%s", (long long)clock_wall_ms() + TICKET_MS,
-                          sasl_string(sasl_base64url(arena, sasl_random(arena, OIDC_KEY_BYTES))));
+    *ticket = view_format(arena, "%lld.%s", (long long)clock_wall_ms() + TICKET_MS,
+                          view_string(view_base64url(arena, sasl_random(arena, OIDC_KEY_BYTES))));
     struct view challenge =
         sasl_hash(arena, SASL_SCRAM_SHA_256, derive(client, "verifier", *ticket, arena));
-    *url = sasl_format(arena, "%s%cresponse_type=code&code_challenge_method=S256%s%s%s%s%s%s%s",
-                       sasl_string(provider.url), sasl_contains(provider.url, "?") ? '&' : '?',
+    *url = view_format(arena, "%s%cresponse_type=code&code_challenge_method=S256%s%s%s%s%s%s%s",
+                       view_string(provider.url), view_contains(provider.url, "?") ? '&' : '?',
                        further_parameters(client, &provider, arena),
-                       grant_field(arena, "code_challenge", sasl_base64url(arena, challenge)),
+                       grant_field(arena, "code_challenge", view_base64url(arena, challenge)),
                        grant_field(arena, "client_id", client->id),
                        grant_field(arena, "redirect_uri", client->redirect_url),
                        grant_field(arena, "scope", client->scope),
@@ -352,7 +352,7 @@ struct oidc_result oidc_begin(const struct oidc_client *client,
 bool oidc_ticket_has_expired(struct view ticket)
 {
     int64_t expiry_wall_ms = 0;
-    return config_parse_int64(sasl_until(&ticket, '.'), &expiry_wall_ms) &&
+    return config_parse_int64(view_until(&ticket, '.'), &expiry_wall_ms) &&
            expiry_wall_ms < clock_wall_ms();
 }
 
@@ -364,7 +364,7 @@ static const char *validate_callback(const struct oidc_client *client,
     int64_t expiry_wall_ms = 0;
     if (!sasl_secrets_equal(callback->state, derive(client, "state", ticket, arena)))
         return "the state is not that of a login from this browser tab; log in again";
-    if (!config_parse_int64(sasl_until(&ticket, '.'), &expiry_wall_ms) ||
+    if (!config_parse_int64(view_until(&ticket, '.'), &expiry_wall_ms) ||
         oidc_ticket_has_expired(callback->ticket))
         return "the login took more than 10 minutes, or a node's clock is wrong; log in again";
     if (!callback->issuer.null && !view_equal(callback->issuer, client->profile->oauth->issuer))
@@ -380,7 +380,7 @@ struct oidc_result oidc_finish(const struct oidc_client *client,
     struct grant grant = {0};
     const char *error = validate_callback(client, callback, arena);
     if (error != NULL) return refuse(error);
-    struct view form = sasl_format(
+    struct view form = view_format(
         arena, "grant_type=authorization_code%s%s%s", grant_field(arena, "code", callback->code),
         grant_field(arena, "redirect_uri", client->redirect_url),
         grant_field(arena, "code_verifier", derive(client, "verifier", callback->ticket, arena)));
@@ -398,11 +398,11 @@ struct oidc_result oidc_renew(const struct oidc_client *client,
                               struct oidc_tokens *tokens)
 {
     struct grant grant = {0};
-    struct view form = sasl_format(arena, "grant_type=refresh_token%s",
+    struct view form = view_format(arena, "grant_type=refresh_token%s",
                                    grant_field(arena, "refresh_token", tokens->refresh_token));
     /* Entra ID needs the scope. A provider that has granted only a part of it refuses it. */
     struct view with_scope =
-        sasl_format(arena, "%s%s", sasl_string(form), grant_field(arena, "scope", client->scope));
+        view_format(arena, "%s%s", view_string(form), grant_field(arena, "scope", client->scope));
     struct oidc_result result = request_tokens(client, with_scope, arena, &grant);
     if (view_is(grant.error_code, "invalid_scope") || view_is(grant.error_code, "invalid_request"))
         result = request_tokens(client, form, arena, &grant);

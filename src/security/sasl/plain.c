@@ -7,12 +7,12 @@ static bool password_matches(struct sasl_exchange *exchange, struct view user, s
     struct view expected = VIEW_NULL;
     for (const struct jaas_option *o = exchange->profile->plain.options; o != NULL; o = o->next) {
         struct view name = o->name;
-        if (o->module == JAAS_PLAIN && sasl_skip(&name, "user_") && view_equal(name, user) &&
+        if (o->module == JAAS_PLAIN && view_skip(&name, "user_") && view_equal(name, user) &&
             expected.null)
             expected = o->value;
     }
     /* An unknown name may be a password typed into the wrong field: it is not logged. */
-    if (!expected.null) exchange->user = sasl_copy(&exchange->arena, user);
+    if (!expected.null) exchange->user = view_copy(&exchange->arena, user);
     return sasl_secrets_equal(sasl_hash(&exchange->arena, SASL_PLAIN, password),
                               sasl_hash(&exchange->arena, SASL_PLAIN, expected)) &&
            !expected.null;
@@ -23,10 +23,10 @@ enum sasl_status plain_server_step(struct sasl_exchange *exchange, struct view t
     struct view parts[4];
     uint32_t count = 0;
     while (count < ARRAY_SIZE(parts) && !token.null)
-        parts[count++] = sasl_until(&token, '\0');
+        parts[count++] = view_until(&token, '\0');
     if (count != 3)
         return sasl_reject(exchange,
-                           sasl_string(sasl_format(
+                           view_string(view_format(
                                &exchange->arena,
                                "Invalid SASL/PLAIN response: expected 3 tokens, got %u", count)));
     struct view authzid = parts[0], user = parts[1], password = parts[2];
@@ -46,7 +46,7 @@ enum sasl_status plain_client_step(struct sasl_exchange *exchange, struct view t
 {
     if (exchange->round > 0) return SASL_COMPLETE;
     exchange->output =
-        sasl_format(&exchange->arena, "%c%s%c%s", '\0', sasl_string(exchange->login->username),
-                    '\0', sasl_string(exchange->login->password));
+        view_format(&exchange->arena, "%c%s%c%s", '\0', view_string(exchange->login->username),
+                    '\0', view_string(exchange->login->password));
     return SASL_CONTINUE;
 }

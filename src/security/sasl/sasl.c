@@ -43,7 +43,7 @@ static bool select_mechanism(struct sasl_settings *settings, struct view name)
     return sasl_settings_fail(settings,
                               "unsupported SASL mechanism \"%s\"; use PLAIN, SCRAM-SHA-256, "
                               "SCRAM-SHA-512, OAUTHBEARER or GSSAPI",
-                              say_bytes(sasl_until(&name, '='), shown, sizeof(shown)));
+                              say_bytes(view_until(&name, '='), shown, sizeof(shown)));
 }
 
 /* Kafka may start with these faults, but then rejects every login with the mechanism. */
@@ -56,7 +56,7 @@ static void validate_as_kafka(struct sasl_settings *settings)
                *package = handlers[settings->mechanism];
     struct view handler =
         sasl_setting_for_mechanism(settings, "sasl.server.callback.handler.class");
-    if (handler.size > 0 && (package == NULL || !sasl_contains(handler, package)))
+    if (handler.size > 0 && (package == NULL || !view_contains(handler, package)))
         (void)sasl_settings_fail(
             settings,
             "sasl.server.callback.handler.class is for another mechanism, so Kafka rejects every %s login, and Dohle does not; remove the class or the mechanism",
@@ -73,7 +73,7 @@ static void warn_of_oauth_over_plain(const struct sasl_settings *settings)
 {
     for (const struct jaas_option *o = settings->jaas.options; o != NULL; o = o->next) {
         struct view name = o->name;
-        if (o->module != JAAS_PLAIN || !sasl_skip(&name, "oauth.")) continue;
+        if (o->module != JAAS_PLAIN || !view_skip(&name, "oauth.")) continue;
         say(settings->say, SAY_WARN, SAY_IN_CONFIG,
             "listener %s: the oauth.* options of PlainLoginModule have no effect; clients with a token must use OAUTHBEARER",
             settings->listener);
@@ -172,7 +172,7 @@ static void read_password(struct sasl_login *login, struct sasl_settings *settin
     login->username = jaas_option(jaas, JAAS_PLAIN | JAAS_SCRAM, "username");
     login->password = jaas_option(jaas, JAAS_PLAIN | JAAS_SCRAM, "password");
     login->delegation_token =
-        sasl_is_ignoring_case(jaas_option(jaas, JAAS_PLAIN | JAAS_SCRAM, "tokenauth"), "true");
+        view_is_ignoring_case(jaas_option(jaas, JAAS_PLAIN | JAAS_SCRAM, "tokenauth"), "true");
     if (settings->listener != NULL) return;
     struct view username = sasl_setting(settings, "sasl.username");
     struct view password = sasl_setting(settings, "sasl.password");
@@ -207,9 +207,9 @@ void sasl_login_close(struct sasl_login *login)
 
 bool sasl_gs2_header(struct view *rest, struct view *authzid)
 {
-    if (!sasl_skip(rest, "n,")) return false;
-    *authzid = sasl_until(rest, ',');
-    return !rest->null && (authzid->size == 0 || (sasl_skip(authzid, "a=") && authzid->size > 0));
+    if (!view_skip(rest, "n,")) return false;
+    *authzid = view_until(rest, ',');
+    return !rest->null && (authzid->size == 0 || (view_skip(authzid, "a=") && authzid->size > 0));
 }
 
 static enum sasl_status client_step(struct sasl_exchange *exchange, struct view token)
@@ -235,8 +235,8 @@ static const char *first_message(const struct sasl_login *login,
     arena_init(&exchange.arena, arena->mem, 0);
     const char *error = sasl_step(&exchange, VIEW("")) == SASL_CONTINUE
                             ? NULL
-                            : sasl_string(sasl_format(arena, "%s", exchange.reason));
-    *out = sasl_copy(arena, exchange.output);
+                            : view_string(view_format(arena, "%s", exchange.reason));
+    *out = view_copy(arena, exchange.output);
     sasl_exchange_free(&exchange);
     return error;
 }
@@ -254,9 +254,9 @@ const char *sasl_login_token(const struct sasl_login *login, struct arena *arena
     struct view message;
     const char *error = first_message(login, arena, clock_wall_ms(), &message);
     if (error != NULL) return error;
-    if (!sasl_skip(&message, "n,,\001auth=Bearer ")) return "out of memory";
-    *out = sasl_until(&message, '\001');
-    return sasl_in_range(*out, '!', '~') ? NULL : "the token has an invalid character";
+    if (!view_skip(&message, "n,,\001auth=Bearer ")) return "out of memory";
+    *out = view_until(&message, '\001');
+    return view_in_range(*out, '!', '~') ? NULL : "the token has an invalid character";
 }
 
 static enum sasl_status server_step(struct sasl_exchange *exchange, struct view token)
@@ -265,7 +265,7 @@ static enum sasl_status server_step(struct sasl_exchange *exchange, struct view 
     enum sasl_status status = mechanisms[exchange->mechanism].server(exchange, token);
     struct view user = exchange->user;
     if (status == SASL_COMPLETE &&
-        (user.size > USER_MAX_BYTES || !sasl_in_range(user, 1, 0xff) || !out_is_utf8(user)))
+        (user.size > USER_MAX_BYTES || !view_in_range(user, 1, 0xff) || !out_is_utf8(user)))
         return sasl_fail(exchange, "the user name must be 1 to 4096 bytes of UTF-8 without NUL");
     return status;
 }

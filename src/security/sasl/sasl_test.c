@@ -29,7 +29,7 @@ static const char *short_name(const char *rules, const char *principal)
                            ? kerberos_rules_apply(&config, &arena, view_of_string(principal))
                            : VIEW("invalid");
     kerberos_rules_free(config.rules);
-    return sasl_string(sasl_copy(&arena, name));
+    return view_string(view_copy(&arena, name));
 }
 
 static void kerberos_rules_map_principals(void **state)
@@ -73,9 +73,9 @@ static struct user_scram_credential_record example_user(void)
 static void add_scram_derives_keys_or_explains(void **state)
 {
     struct user_scram_credential_record user = example_user();
-    assert_string_equal((const char *)sasl_base64(&arena, user.stored_key).data,
+    assert_string_equal((const char *)view_base64(&arena, user.stored_key).data,
                         "WG5d8oPm3OtcPnkdi4Uo7BkeZkBFzpcXkuLmtbsT4qY=");
-    assert_string_equal((const char *)sasl_base64(&arena, user.server_key).data,
+    assert_string_equal((const char *)view_base64(&arena, user.server_key).data,
                         "wfPLwcE6nTWhTAmQ7tl2KeoiWGPlZqQxSrmfPwDl2dU=");
     static const char *const invalid[] = {"",
                                           "name=a",
@@ -87,7 +87,7 @@ static void add_scram_derives_keys_or_explains(void **state)
                                           "name=a,salt=AAAA,saltedpassword=AAAA"};
     for (size_t i = 0; i < ARRAY_SIZE(invalid); i++)
         assert_non_null(scram_argument_parse(
-            &arena, sasl_format(&arena, "SCRAM-SHA-512=[%s]", invalid[i]), &user));
+            &arena, view_format(&arena, "SCRAM-SHA-512=[%s]", invalid[i]), &user));
 }
 
 static bool find_credential(struct sasl_exchange *exchange,

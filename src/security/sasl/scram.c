@@ -19,8 +19,8 @@ struct scram {
 /* The value of the next attribute; null unless it starts with `key`. */
 static struct view attribute(struct view *rest, const char *key)
 {
-    struct view value = sasl_until(rest, ',');
-    return sasl_skip(&value, key) ? value : VIEW_NULL;
+    struct view value = view_until(rest, ',');
+    return view_skip(&value, key) ? value : VIEW_NULL;
 }
 
 static struct view new_nonce(struct arena *arena)
@@ -45,7 +45,7 @@ static struct view server_signature(struct sasl_exchange *exchange)
 {
     const struct scram *scram = exchange->state;
     struct arena *arena = &exchange->arena;
-    return sasl_base64(arena, sasl_hmac(arena, exchange->mechanism, scram->credential.server_key,
+    return view_base64(arena, sasl_hmac(arena, exchange->mechanism, scram->credential.server_key,
                                         scram->transcript));
 }
 
@@ -66,9 +66,9 @@ static struct view unescape_name(struct arena *arena, struct view text)
     uint8_t *out = arena_get(arena, text.size + 1);
     uint32_t size = 0;
     while (out != NULL && text.size > 0) {
-        if (sasl_skip(&text, "=2C")) {
+        if (view_skip(&text, "=2C")) {
             out[size++] = ',';
-        } else if (sasl_skip(&text, "=3D")) {
+        } else if (view_skip(&text, "=3D")) {
             out[size++] = '=';
         } else if (text.data[0] == '=') {
             return VIEW_EMPTY;
@@ -83,10 +83,10 @@ static struct view unescape_name(struct arena *arena, struct view text)
 static bool read_extensions(struct sasl_exchange *exchange, struct view rest)
 {
     for (int count = 0; !rest.null; count++) {
-        struct view value = sasl_until(&rest, ','), key = sasl_until(&value, '=');
-        if (count == EXTENSIONS_MAX || !sasl_is_letters(key) || value.size == 0) return false;
+        struct view value = view_until(&rest, ','), key = view_until(&value, '=');
+        if (count == EXTENSIONS_MAX || !view_is_letters(key) || value.size == 0) return false;
         if (view_is(key, "tokenauth"))
-            exchange->token_authenticated = sasl_is_ignoring_case(value, "true");
+            exchange->token_authenticated = view_is_ignoring_case(value, "true");
     }
     return true;
 }
@@ -119,21 +119,21 @@ static enum sasl_status server_first(struct sasl_exchange *exchange, struct view
     if (scram == NULL || !sasl_gs2_header(&rest, &authzid))
         return sasl_fail(exchange, "malformed GS2 header, or channel binding was requested");
     struct view bare = rest, escaped = attribute(&rest, "n="), name = unescape_name(arena, escaped);
-    scram->client_nonce = sasl_copy(arena, attribute(&rest, "r="));
-    if (name.size == 0 || !sasl_in_range(scram->client_nonce, '!', '~') ||
+    scram->client_nonce = view_copy(arena, attribute(&rest, "r="));
+    if (name.size == 0 || !view_in_range(scram->client_nonce, '!', '~') ||
         !read_extensions(exchange, rest))
         return sasl_fail(exchange, "malformed client-first message");
     if (authzid.size > 0 && !view_equal(authzid, escaped))
         return sasl_reject(exchange, SASL_AUTHZID_MESSAGE);
     find_credential(exchange, name);
-    scram->binding = sasl_base64(arena, view_of(token.data, token.size - bare.size));
+    scram->binding = view_base64(arena, view_of(token.data, token.size - bare.size));
     scram->nonce =
-        sasl_format(arena, "%s%s", sasl_string(scram->client_nonce), sasl_string(new_nonce(arena)));
-    exchange->output = sasl_format(arena, "r=%s,s=%s,i=%d", sasl_string(scram->nonce),
-                                   sasl_string(sasl_base64(arena, scram->credential.salt)),
+        view_format(arena, "%s%s", view_string(scram->client_nonce), view_string(new_nonce(arena)));
+    exchange->output = view_format(arena, "r=%s,s=%s,i=%d", view_string(scram->nonce),
+                                   view_string(view_base64(arena, scram->credential.salt)),
                                    scram->credential.iterations);
     scram->transcript =
-        sasl_format(arena, "%.*s,%s", SASL_ARG(bare), sasl_string(exchange->output));
+        view_format(arena, "%.*s,%s", VIEW_ARG(bare), view_string(exchange->output));
     return SASL_CONTINUE;
 }
 
@@ -141,7 +141,7 @@ static enum sasl_status server_first(struct sasl_exchange *exchange, struct view
 static bool nonce_matches(const struct scram *scram, struct view nonce)
 {
     return view_equal(nonce, scram->nonce) ||
-           (sasl_skip(&nonce, sasl_string(scram->client_nonce)) && view_equal(nonce, scram->nonce));
+           (view_skip(&nonce, view_string(scram->client_nonce)) && view_equal(nonce, scram->nonce));
 }
 
 static enum sasl_status server_final(struct sasl_exchange *exchange, struct view token)
@@ -154,9 +154,9 @@ static enum sasl_status server_final(struct sasl_exchange *exchange, struct view
     if (!nonce_matches(scram, attribute(&rest, "r=")))
         return sasl_fail(exchange, "the nonce does not match");
     while (!rest.null)
-        last = sasl_until(&rest, ',');
+        last = view_until(&rest, ',');
     struct view without_proof = view_of(token.data, token.size - last.size - 1);
-    if (!sasl_skip(&last, "p=")) return sasl_fail(exchange, "malformed client-final message");
+    if (!view_skip(&last, "p=")) return sasl_fail(exchange, "malformed client-final message");
     if (exchange->token_authenticated && scram->invalid == NULL) {
         exchange->expiry_wall_ms = scram->credential.expiry_wall_ms;
         if (exchange->expiry_wall_ms <= exchange->wall_ms)
@@ -165,19 +165,19 @@ static enum sasl_status server_final(struct sasl_exchange *exchange, struct view
         (void)derive_keys(exchange, scram->credential.password);
     }
     scram->transcript =
-        sasl_format(arena, "%s,%.*s", sasl_string(scram->transcript), SASL_ARG(without_proof));
-    struct view client_key = apply_signature(exchange, sasl_unbase64(arena, last));
+        view_format(arena, "%s,%.*s", view_string(scram->transcript), VIEW_ARG(without_proof));
+    struct view client_key = apply_signature(exchange, view_unbase64(arena, last));
     bool proven = sasl_secrets_equal(sasl_hash(arena, exchange->mechanism, client_key),
                                      scram->credential.stored_key);
     if (scram->invalid != NULL) return sasl_fail(exchange, scram->invalid);
     if (!proven || client_key.size == 0) return sasl_fail(exchange, "wrong password");
-    exchange->output = sasl_format(arena, "v=%s", sasl_string(server_signature(exchange)));
+    exchange->output = view_format(arena, "v=%s", view_string(server_signature(exchange)));
     return SASL_COMPLETE;
 }
 
 enum sasl_status scram_server_step(struct sasl_exchange *exchange, struct view token)
 {
-    if (!sasl_in_range(token, 1, 0x7f)) return sasl_fail(exchange, "the message is not ASCII text");
+    if (!view_in_range(token, 1, 0x7f)) return sasl_fail(exchange, "the message is not ASCII text");
     return exchange->round == 0 ? server_first(exchange, token) : server_final(exchange, token);
 }
 
@@ -198,9 +198,9 @@ static enum sasl_status client_first(struct sasl_exchange *exchange)
         size += part.size;
     }
     scram->client_nonce = new_nonce(arena);
-    scram->transcript = sasl_format(arena, "n=%s,r=%s%s", name, sasl_string(scram->client_nonce),
+    scram->transcript = view_format(arena, "n=%s,r=%s%s", name, view_string(scram->client_nonce),
                                     exchange->login->delegation_token ? ",tokenauth=true" : "");
-    exchange->output = sasl_format(arena, "n,,%s", sasl_string(scram->transcript));
+    exchange->output = view_format(arena, "n,,%s", view_string(scram->transcript));
     return SASL_CONTINUE;
 }
 
@@ -211,20 +211,20 @@ static enum sasl_status client_final(struct sasl_exchange *exchange, struct view
     struct scram *scram = exchange->state;
     struct view rest = token, nonce = attribute(&rest, "r="), added = nonce;
     int64_t iterations;
-    scram->credential.salt = sasl_unbase64(arena, attribute(&rest, "s="));
-    if (!sasl_in_range(token, 1, 0x7f) || scram->credential.salt.null ||
+    scram->credential.salt = view_unbase64(arena, attribute(&rest, "s="));
+    if (!view_in_range(token, 1, 0x7f) || scram->credential.salt.null ||
         !config_parse_int64(attribute(&rest, "i="), &iterations))
         return sasl_fail(exchange, "malformed server-first message");
-    if (!sasl_skip(&added, sasl_string(scram->client_nonce)) || added.size == 0)
+    if (!view_skip(&added, view_string(scram->client_nonce)) || added.size == 0)
         return sasl_fail(exchange, "the server's nonce does not extend the client's");
     if (iterations < SCRAM_ITERATIONS_MIN || iterations > CLIENT_ITERATIONS_MAX)
         return sasl_fail(exchange, "the server's iteration count is not from 4096 to 1000000");
     scram->credential.iterations = (int32_t)iterations;
-    scram->transcript = sasl_format(arena, "%s,%.*s,c=biws,r=%.*s", sasl_string(scram->transcript),
-                                    SASL_ARG(token), SASL_ARG(nonce));
+    scram->transcript = view_format(arena, "%s,%.*s,c=biws,r=%.*s", view_string(scram->transcript),
+                                    VIEW_ARG(token), VIEW_ARG(nonce));
     struct view proof = apply_signature(exchange, derive_keys(exchange, exchange->login->password));
-    exchange->output = sasl_format(arena, "c=biws,r=%.*s,p=%s", SASL_ARG(nonce),
-                                   sasl_string(sasl_base64(arena, proof)));
+    exchange->output = view_format(arena, "c=biws,r=%.*s,p=%s", VIEW_ARG(nonce),
+                                   view_string(view_base64(arena, proof)));
     return SASL_CONTINUE;
 }
 

@@ -10,15 +10,15 @@ static const char *read_values(struct view rest, struct view *values)
     static const char *const keys[KEYS] = {"name", "password", "iterations", "salt",
                                            "saltedpassword"};
     while (!rest.null) {
-        struct view name = config_trim(sasl_until(&rest, '='));
+        struct view name = config_trim(view_until(&rest, '='));
         enum key key = NAME;
         while (key < KEYS && !view_is(name, keys[key]))
             key++;
         if (key == KEYS || rest.null || !values[key].null)
             return "expected name=, password=, iterations=, salt= or saltedpassword=, each at most once";
-        bool quoted = sasl_skip(&rest, "\"");
-        values[key] = sasl_until(&rest, quoted ? '"' : ',');
-        if (quoted && !view_is(sasl_until(&rest, ','), ""))
+        bool quoted = view_skip(&rest, "\"");
+        values[key] = view_until(&rest, quoted ? '"' : ',');
+        if (quoted && !view_is(view_until(&rest, ','), ""))
             return "a quoted value must end with a quote";
     }
     return NULL;
@@ -30,9 +30,9 @@ static const char *derive(struct arena *arena,
 {
     enum sasl_mechanism mechanism = (enum sasl_mechanism)out->mechanism;
     out->salt = values[SALT].null ? sasl_salt(arena, sasl_random(arena, SCRAM_SALT_BYTES))
-                                  : sasl_unbase64(arena, values[SALT]);
+                                  : view_unbase64(arena, values[SALT]);
     if (out->salt.size == 0) return "salt must be base64";
-    struct view salted = sasl_unbase64(arena, values[SALTED_PASSWORD]);
+    struct view salted = view_unbase64(arena, values[SALTED_PASSWORD]);
     if (values[SALTED_PASSWORD].null) {
         if (values[PASSWORD].size == 0) return "password or saltedpassword is required";
         salted =
@@ -54,20 +54,20 @@ const char *scram_argument_parse(struct arena *arena,
                                  struct user_scram_credential_record *out)
 {
     struct view values[KEYS] = {VIEW_NULL, VIEW_NULL, VIEW_NULL, VIEW_NULL, VIEW_NULL};
-    enum sasl_mechanism mechanism = sasl_mechanism_of(config_trim(sasl_until(&text, '=')));
+    enum sasl_mechanism mechanism = sasl_mechanism_of(config_trim(view_until(&text, '=')));
     text = config_trim(text);
     if ((mechanism != SASL_SCRAM_SHA_256 && mechanism != SASL_SCRAM_SHA_512) ||
-        !sasl_skip(&text, "[") || text.size == 0 || text.data[text.size - 1] != ']')
+        !view_skip(&text, "[") || text.size == 0 || text.data[text.size - 1] != ']')
         return "expected SCRAM-SHA-256=[name=NAME,password=PASSWORD], or the same with SCRAM-SHA-512";
     const char *error = read_values(view_of(text.data, text.size - 1), values);
     if (error != NULL) return error;
     int64_t iterations = SCRAM_ITERATIONS_MIN;
-    if (!sasl_in_range(values[NAME], 1, 0x7f) || values[NAME].size > INT16_MAX)
+    if (!view_in_range(values[NAME], 1, 0x7f) || values[NAME].size > INT16_MAX)
         return "name is required and must be ASCII";
     if ((!values[ITERATIONS].null && !config_parse_int64(values[ITERATIONS], &iterations)) ||
         iterations < SCRAM_ITERATIONS_MIN || iterations > SCRAM_ITERATIONS_MAX)
         return "iterations must be from 4096 to 16384";
-    *out = (struct user_scram_credential_record){.name = sasl_copy(arena, values[NAME]),
+    *out = (struct user_scram_credential_record){.name = view_copy(arena, values[NAME]),
                                                  .mechanism = (int8_t)mechanism,
                                                  .iterations = (int32_t)iterations};
     error = derive(arena, values, out);

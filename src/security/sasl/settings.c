@@ -46,7 +46,7 @@ static const char *full_name(const struct sasl_settings *settings, const char *n
 static struct view lookup(struct sasl_settings *settings, const char *name)
 {
     struct view value = settings->lookup(settings->context, view_of_string(name));
-    return sasl_copy(settings->arena, value);
+    return view_copy(settings->arena, value);
 }
 
 static struct view without_mechanism(struct sasl_settings *settings, const char *name)
@@ -92,7 +92,7 @@ int64_t sasl_setting_number(struct sasl_settings *settings, const char *name)
 
 static bool is_built_in(struct view name, const char *classes)
 {
-    return name.size == 0 || (sasl_skip(&name, "org.apache.kafka.common.security.") &&
+    return name.size == 0 || (view_skip(&name, "org.apache.kafka.common.security.") &&
                               config_list_has(view_of_string(classes), name));
 }
 
@@ -129,7 +129,7 @@ static bool validate_classes(struct sasl_settings *settings)
         if (is_built_in(value, known[i].classes)) continue;
         return sasl_settings_fail(settings, "%s: the Java class %s has no built-in equivalent",
                                   known[i].setting,
-                                  sasl_contains(value, "=") ? "[hidden]" : sasl_string(value));
+                                  view_contains(value, "=") ? "[hidden]" : view_string(value));
     }
     return true;
 }
@@ -171,7 +171,7 @@ static bool validate_modules(struct sasl_settings *settings)
             (allowed.null ? config_list_has(disallowed, name) : !config_list_has(allowed, name)))
             return sasl_settings_fail(settings, "the JVM option -D%s excludes %s",
                                       allowed.null ? MODULES_DISALLOWED : MODULES_ALLOWED,
-                                      sasl_string(name));
+                                      view_string(name));
     }
     return true;
 }
@@ -187,12 +187,12 @@ static bool read_jaas_file(struct sasl_settings *settings)
     struct arena *arena = settings->arena;
     struct view text, path = java_options_property(arena, "java.security.auth.login.config");
     if (path.null) return true;
-    (void)sasl_skip(&path, "="); /* To Java: use no other file. */
-    (void)sasl_skip(&path, "file:");
-    int error = file_read_all(sasl_string(path), SASL_FILE_MAX_BYTES, arena, &text);
+    (void)view_skip(&path, "="); /* To Java: use no other file. */
+    (void)view_skip(&path, "file:");
+    int error = file_read_all(view_string(path), SASL_FILE_MAX_BYTES, arena, &text);
     if (error != 0)
         return sasl_settings_fail(settings, "java.security.auth.login.config: cannot read %s: %s",
-                                  sasl_string(path), say_errno(error));
+                                  view_string(path), say_errno(error));
     struct jaas *jaas = &settings->jaas;
     if (settings->listener == NULL) {
         *jaas = jaas_parse_file(arena, text, VIEW("KafkaClient"));
@@ -200,13 +200,13 @@ static bool read_jaas_file(struct sasl_settings *settings)
         char name[NAME_BYTES];
         (void)snprintf(name, sizeof(name), "%s", settings->listener);
         *jaas =
-            jaas_parse_file(arena, text, sasl_format(arena, "%s.KafkaServer", lower_case(name)));
+            jaas_parse_file(arena, text, view_format(arena, "%s.KafkaServer", lower_case(name)));
         if (jaas->error == NULL && jaas->modules == 0)
             *jaas = jaas_parse_file(arena, text, VIEW("KafkaServer"));
     }
     return jaas_problem(settings) == NULL ||
            sasl_settings_fail(settings, "java.security.auth.login.config: %s:%u: %s",
-                              sasl_string(path), jaas->line, jaas_problem(settings));
+                              view_string(path), jaas->line, jaas_problem(settings));
 }
 
 bool sasl_settings_select(struct sasl_settings *settings, enum sasl_mechanism mechanism)

@@ -55,7 +55,7 @@ static struct view global_option(struct arena *arena, const char *name)
     struct view value = java_options_property(arena, name);
     if (value.size == 0) value = view_of_string(getenv(variable));
     if (value.size == 0) value = view_of_string(getenv(name));
-    return value.size == 0 ? VIEW_NULL : sasl_copy(arena, value);
+    return value.size == 0 ? VIEW_NULL : view_copy(arena, value);
 }
 
 /* Options of the whole process are not meant for a listener with one of Kafka's handlers. */
@@ -73,7 +73,7 @@ static bool flag(struct sasl_settings *settings, const char *name, bool fallback
     struct view value = option(settings, name);
     if (value.null) return fallback;
     for (size_t i = 0; i < ARRAY_SIZE(words); i++)
-        if (sasl_is_ignoring_case(value, words[i])) return i % 2 == 1;
+        if (view_is_ignoring_case(value, words[i])) return i % 2 == 1;
     return sasl_settings_fail(settings, "the option %s must be true or false", name);
 }
 
@@ -81,7 +81,7 @@ static struct view text_option(struct sasl_settings *settings, const char *name)
 {
     struct view value = option(settings, name);
     if (value.null) return value;
-    value = sasl_copy(settings->arena, config_trim(value));
+    value = view_copy(settings->arena, config_trim(value));
     if (value.size == 0)
         (void)sasl_settings_fail(settings, "the option %s is empty; set or remove it", name);
     return value;
@@ -90,7 +90,7 @@ static struct view text_option(struct sasl_settings *settings, const char *name)
 /* Removes the next name from a list. NULL at its end. */
 static const char *next_name(struct sasl_settings *settings, struct view *rest)
 {
-    return rest->null ? NULL : sasl_string(sasl_copy(settings->arena, sasl_until(rest, ',')));
+    return rest->null ? NULL : view_string(view_copy(settings->arena, view_until(rest, ',')));
 }
 
 static const char *first_given(struct sasl_settings *settings, const char *names)
@@ -118,12 +118,12 @@ static void check_names(struct sasl_settings *settings)
     for (const struct jaas_option *o = settings->jaas.options; o != NULL; o = o->next) {
         struct view rest = o->name;
         char shown[96];
-        if (o->module != JAAS_OAUTHBEARER || !sasl_skip(&rest, "oauth.") ||
+        if (o->module != JAAS_OAUTHBEARER || !view_skip(&rest, "oauth.") ||
             config_list_has(view_of_string(applied), o->name) ||
             (view_is(rest, "client.id") && flag(settings, "oauth.check.audience", false)))
             continue;
         bool login = config_list_has(view_of_string(for_login), o->name) ||
-                     sasl_skip(&rest, "sasl.extension.");
+                     view_skip(&rest, "sasl.extension.");
         if (login || config_list_has(view_of_string(harmless), o->name))
             say(settings->say, SAY_WARN, SAY_IN_CONFIG,
                 "listener %s: the JAAS option %s has no effect%s", settings->listener,
@@ -205,7 +205,7 @@ static void apply_keys(struct sasl_settings *settings, bool with_defaults)
     struct view text = text_option(settings, refresh);
     int64_t seconds = 0;
     if (!text.null && config_parse_int64(text, &seconds) && seconds > 0 && seconds <= INT32_MAX)
-        imply(settings, refresh, refresh_ms, sasl_format(settings->arena, "%d000", (int)seconds));
+        imply(settings, refresh, refresh_ms, view_format(settings->arena, "%d000", (int)seconds));
     else if (!text.null)
         (void)sasl_settings_fail(settings, "the option %s must be from 1 to 2147483647", refresh);
     if (with_defaults) imply_default(settings, refresh_ms, "300000");
@@ -244,7 +244,7 @@ static void apply_audience(struct sasl_settings *settings, bool with_defaults)
     check_read_only(settings, name);
     struct view audience = text_option(settings, name);
     if (audience.null) return;
-    if (sasl_contains(audience, ","))
+    if (view_contains(audience, ","))
         (void)sasl_settings_fail(settings, "the option %s must name one audience, without a comma",
                                  name);
     if (config_list_has(sasl_setting(settings, setting), audience))
@@ -287,7 +287,7 @@ void strimzi_apply(struct sasl_settings *settings, struct strimzi_rules *out)
             settings,
             "without Strimzi's callback handler Kafka ignores the option %s, but Dohle applies it; use Kafka's OAuthBearerValidatorCallbackHandler and the sasl.oauthbearer settings instead",
             given);
-    if (sasl_contains(sasl_setting(settings, "sasl.server.callback.handler.class"), "Unsecured"))
+    if (view_contains(sasl_setting(settings, "sasl.server.callback.handler.class"), "Unsecured"))
         (void)sasl_settings_fail(
             settings,
             "the option %s is for signed tokens, but sasl.server.callback.handler.class accepts unsigned ones; remove the class",
@@ -317,14 +317,14 @@ struct view strimzi_user(const struct jwt_validator *validator,
                          struct arena *arena)
 {
     const struct strimzi_rules *rules = &validator->strimzi;
-    const char *claim = sasl_string(validator->subject_claim);
+    const char *claim = view_string(validator->subject_claim);
     struct view name = jwt_string(jwt->claims, claim);
     struct view prefix = rules->prefix;
     bool absent = name.null ? json_object_object_get(jwt->claims, claim) == NULL : name.size == 0;
     if (absent && rules->fallback_claim.size > 0) {
-        name = jwt_string(jwt->claims, sasl_string(rules->fallback_claim));
+        name = jwt_string(jwt->claims, view_string(rules->fallback_claim));
         prefix = rules->fallback_prefix;
     }
     if (config_trim(name).size == 0) return VIEW_NULL;
-    return sasl_format(arena, "%.*s%.*s", SASL_ARG(prefix), SASL_ARG(name));
+    return view_format(arena, "%.*s%.*s", VIEW_ARG(prefix), VIEW_ARG(name));
 }

@@ -51,7 +51,7 @@ static struct grant request(const struct token_source *source, struct arena *are
         struct view jwt; /* Base64url needs no form encoding. */
         const char *error = assertion_create(source->assertion, arena, clock_wall_ms(), &jwt);
         if (error != NULL) return (struct grant){REFRESH_REFUSED, .error = error};
-        endpoint.form = sasl_format(arena, "%s%.*s", sasl_string(endpoint.form), SASL_ARG(jwt));
+        endpoint.form = view_format(arena, "%s%.*s", view_string(endpoint.form), VIEW_ARG(jwt));
     }
     return grant_request(&endpoint, source->secret, arena);
 }
@@ -178,10 +178,10 @@ enum sasl_status token_cache_read(struct token_cache *cache,
     (void)pthread_mutex_lock(&cache->lock);
     const struct token *chosen = choose(cache);
     if (clock_wall_ms() < chosen->expiry_wall_ms || (waited && cache->state == TOKEN_GRANTED)) {
-        *token = sasl_copy(&exchange->arena, text_of(chosen));
+        *token = view_copy(&exchange->arena, text_of(chosen));
     } else if (cache->state == TOKEN_FAILING) {
-        struct view reason = sasl_format(&exchange->arena, OAUTH_TOKEN_URL ": %s", cache->error);
-        status = sasl_fail(exchange, sasl_string(reason));
+        struct view reason = view_format(&exchange->arena, OAUTH_TOKEN_URL ": %s", cache->error);
+        status = sasl_fail(exchange, view_string(reason));
     } else {
         exchange->awaited = refresher_join(&cache->refresher,
                                            cache->state == TOKEN_RETRYING ? REFRESH_NEVER_MS : 0);

@@ -11,7 +11,7 @@
 #include "copy/mirror/preview/preview_parts.h"
 #include "copy/mirror/standby/takeover.h"
 #include "copy/restore/restore.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 void preview_add(struct preview *preview, const char *format, ...)
 {
@@ -21,7 +21,7 @@ void preview_add(struct preview *preview, const char *format, ...)
     va_start(arguments, format);
     message_format(text, format, arguments);
     va_end(arguments);
-    *BACKUP_ADD(arena, preview->lines) = sasl_string(backup_copy(arena, view_of_string(text)));
+    *BACKUP_ADD(arena, preview->lines) = view_string(backup_copy(arena, view_of_string(text)));
 }
 
 /* ---- topics ---------------------------------------------------------------------------------- */
@@ -31,8 +31,8 @@ static void add_configs(struct preview *preview, const struct backup_topic *topi
     backup_foreach (config, topic->configs)
         if (!restore_config_applies(config))
             preview_add(
-                preview, "topic %.*s: %.*s=%.*s %s", BACKUP_TEXT(topic->name),
-                BACKUP_TEXT(config->name), BACKUP_TEXT(config->value),
+                preview, "topic %.*s: %.*s=%.*s %s", VIEW_ARG(topic->name), VIEW_ARG(config->name),
+                VIEW_ARG(config->value),
                 view_is(config->name, "message.timestamp.difference.max.ms")
                     ? "becomes message.timestamp.before.max.ms and message.timestamp.after.max.ms"
                     : "is left out");
@@ -43,11 +43,11 @@ static void add_format(void *context, struct backup_topic *topic, const topic_co
 {
     struct view format = brokers_config(configs, VIEW("message.format.version"));
     struct view rest = format;
-    if (sasl_skip(&rest, "0.8") || sasl_skip(&rest, "0.9") || sasl_skip(&rest, "0.10"))
+    if (view_skip(&rest, "0.8") || view_skip(&rest, "0.9") || view_skip(&rest, "0.10"))
         preview_add(
             context,
             "topic %.*s: messages of format %.*s are stored uncompressed, so they may need more disk space",
-            BACKUP_TEXT(topic->name), BACKUP_TEXT(format));
+            VIEW_ARG(topic->name), VIEW_ARG(format));
 }
 
 static enum copy_result add_topics(struct preview *preview)
@@ -61,7 +61,7 @@ static enum copy_result add_topics(struct preview *preview)
         if (result == COPY_RETRY) return result;
         if (result == COPY_OK) continue;
         preview_add(preview, "topic %.*s: this cluster refuses to create it",
-                    BACKUP_TEXT(topic->name));
+                    VIEW_ARG(topic->name));
         preview->has_obstacle = true;
     }
     return mirror_of_source(
@@ -80,7 +80,7 @@ static void add_unread(struct preview *preview, const struct offset_rows *rows)
     preview_add(
         preview,
         "consumers: offsets in ZooKeeper are not visible, and are not copied; to list their groups, run `zookeeper-shell.sh %.*s ls /consumers`",
-        BACKUP_TEXT(preview->zookeeper.size > 0 ? preview->zookeeper : VIEW("HOST:PORT")));
+        VIEW_ARG(preview->zookeeper.size > 0 ? preview->zookeeper : VIEW("HOST:PORT")));
     backup_foreach (group, source->groups)
         backup_foreach (offset, group->offsets)
             is_read[backup_find_topic(source, offset->topic) - source->topics.items] = true;
@@ -91,7 +91,7 @@ static void add_unread(struct preview *preview, const struct offset_rows *rows)
         preview_add(
             preview,
             "topic %.*s: no copied group has offsets for it, so its consumers may keep theirs in ZooKeeper",
-            BACKUP_TEXT(row->topic));
+            VIEW_ARG(row->topic));
     }
 }
 
@@ -113,7 +113,7 @@ static enum copy_result add_readers_and_writers(struct preview *preview)
             preview_add(
                 preview,
                 "topic %.*s: partition %d has an open transaction from offset %lld on, which must end before a promotion",
-                BACKUP_TEXT(row->topic), row->partition, (long long)row->stable);
+                VIEW_ARG(row->topic), row->partition, (long long)row->stable);
     if (zookeeper_mode(&mirror->from.talk) && !selection_skips(mirror->job, "groups"))
         add_unread(preview, &rows);
     return COPY_OK;

@@ -8,7 +8,7 @@
 #include "copy/mirror/preview/preview_parts.h"
 #include "copy/mirror/standby/remedies.h"
 #include "copy/restore/restore.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 static enum copy_result add_default_access(struct preview *preview)
 {
@@ -62,7 +62,7 @@ static void add_users_of_acls(struct preview *preview, const struct logins *here
     BACKUP_LIST(struct view) users = {0};
     backup_foreach (acl, mirror->source.acls) {
         struct view user = acl->principal;
-        if (sasl_skip(&user, "User:") && !view_is(user, "*") && !view_is(user, "ANONYMOUS") &&
+        if (view_skip(&user, "User:") && !view_is(user, "*") && !view_is(user, "ANONYMOUS") &&
             !selection_matches(&mirror->job->options.exclude_user, user) &&
             logins_mechanisms_of(here, user) == 0)
             *BACKUP_ADD(&mirror->arena, users) = user;
@@ -71,7 +71,7 @@ static void add_users_of_acls(struct preview *preview, const struct logins *here
     backup_foreach (user, users)
         if (user == users.items || !view_equal(user[-1], *user))
             preview_add(preview, "user %.*s: has ACLs in the source, and no password here",
-                        BACKUP_TEXT(*user));
+                        VIEW_ARG(*user));
 }
 
 static enum copy_result add_users(struct preview *preview)
@@ -92,7 +92,7 @@ static enum copy_result add_users(struct preview *preview)
     backup_foreach (login, source.list)
         if (!here.is_hidden && (login->mechanisms & ~logins_mechanisms_of(&here, login->user)) != 0)
             preview_add(preview, "user %.*s: cannot log in here as in the source",
-                        BACKUP_TEXT(login->user));
+                        VIEW_ARG(login->user));
     if (preview->lines.count == line_count) return COPY_OK;
     if (zookeeper_mode(&mirror->from.talk))
         preview_add(preview, "users: %s", remedies_import_users(mirror));

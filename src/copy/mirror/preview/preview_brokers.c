@@ -2,7 +2,7 @@
 #include "copy/mirror/preview/preview_parts.h"
 #include "core/config.h"
 #include "gen/describe_configs_request.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define RESOURCE_BROKER 4
 #define SOURCE_DEFAULT  5
@@ -47,7 +47,7 @@ static enum copy_result describe(struct brokers *brokers, const topic_configs **
 {
     int32_t id = brokers->talk.metadata->brokers.items->node_id;
     struct describe_configs_request_describe_configs_resource resource = {
-        RESOURCE_BROKER, sasl_format(&brokers->talk.arena, "%d", id),
+        RESOURCE_BROKER, view_format(&brokers->talk.arena, "%d", id),
         .configuration_keys.count = -1};
     struct describe_configs_request request = {.resources.items = &resource, .resources.count = 1};
     const struct describe_configs_response *response =
@@ -99,7 +99,7 @@ static void compare(struct preview *preview, const topic_configs *source, const 
             !(is_set(source, compared[i]) || is_set(here, compared[i])))
             continue;
         preview_add(preview, "broker config %s: %.*s in the source, %.*s here", compared[i],
-                    BACKUP_TEXT(wanted), BACKUP_TEXT(found.null ? VIEW("none") : found));
+                    VIEW_ARG(wanted), VIEW_ARG(found.null ? VIEW("none") : found));
     }
 }
 

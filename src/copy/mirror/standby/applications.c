@@ -42,7 +42,7 @@ void applications_warn_about_consumers(struct mirror *mirror)
     copy_warn(
         mirror->job,
         "groups with members in the source: %u, such as \"%.*s\"; their later commits are not copied, so they may process records twice",
-        count, BACKUP_TEXT(first));
+        count, VIEW_ARG(first));
     copy_hint(mirror->job, "stop them before the promotion; `%s` shows them as Stable",
               remedies_in_source(mirror, "group list"));
 }

@@ -9,7 +9,7 @@
 #include "copy/mirror/standby/stored_options.h"
 #include "gen/offset_delete_request.h"
 #include "gen/offset_delete_response.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 /* ---- users ----------------------------------------------------------------------------------- */
 
@@ -155,7 +155,7 @@ static enum copy_result delete_offset(struct brokers *to,
     if (error != KAFKA_NONE && error != KAFKA_GROUP_ID_NOT_FOUND)
         copy_warn(to->job,
                   "group \"%.*s\" keeps its offset for %.*s-%d, which the source has deleted (%s)",
-                  BACKUP_TEXT(group), BACKUP_TEXT(offset->topic), (int)offset->partition,
+                  VIEW_ARG(group), VIEW_ARG(offset->topic), (int)offset->partition,
                   kafka_error_name(error));
     return COPY_OK;
 }
@@ -179,7 +179,7 @@ enum copy_result leftovers_delete_copied_offsets(struct mirror *mirror)
         if (has_deleted && result == COPY_OK)
             copy_print(mirror->job,
                        "group \"%.*s\": offsets that the source has deleted are removed",
-                       BACKUP_TEXT(group->id));
+                       VIEW_ARG(group->id));
     }
     return result;
 }
@@ -210,7 +210,7 @@ static enum copy_result leave_out_login(struct mirror *mirror)
     if (found->access.acls.count + found->extra_users.count == 0) return COPY_OK;
     enum copy_result result = read_login(mirror);
     struct view user = mirror->login;
-    if (!sasl_skip(&user, "User:") || view_is(user, "ANONYMOUS")) return result;
+    if (!view_skip(&user, "User:") || view_is(user, "ANONYMOUS")) return result;
     backup_foreach (acl, found->access.acls)
         if (!view_equal(acl->principal, mirror->login)) found->access.acls.items[count++] = *acl;
     found->access.acls.count = count;

@@ -9,7 +9,7 @@
 #include "copy/mirror/standby/stored_options.h"
 #include "copy/mirror/standby/takeover.h"
 #include "core/acl/acl.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define NAMED_MAX   10U /* Of each kind. */
 #define WORDS_BYTES 1000
@@ -31,7 +31,7 @@ static const char *quoted(struct mirror *mirror, struct view text)
     bool is_plain = text.size > 0;
     for (uint32_t i = 0; i < text.size; i++) {
         char c = (char)text.data[i];
-        is_plain &= sasl_is_letters(view_of(&c, 1)) || (c != 0 && strchr("0123456789_-.,:/=@", c));
+        is_plain &= view_is_letters(view_of(&c, 1)) || (c != 0 && strchr("0123456789_-.,:/=@", c));
         if (c == '\'') at = (char *)memcpy(at, "'\\'", 3) + 3;
         *at++ = c;
     }
@@ -45,7 +45,7 @@ static const char *option(struct mirror *mirror, const char *name, struct view v
 {
     return value.null
                ? ""
-               : sasl_string(sasl_format(&mirror->arena, " %s %s", name, quoted(mirror, value)));
+               : view_string(view_format(&mirror->arena, " %s %s", name, quoted(mirror, value)));
 }
 
 static backup_pairs stored(struct mirror *mirror)
@@ -82,7 +82,7 @@ static struct cluster_options source_cluster(struct mirror *mirror)
 
 static const char *command(struct mirror *mirror, const char *words, struct cluster_options to)
 {
-    return sasl_string(sasl_format(&mirror->arena, "dohle %s%s%s", words,
+    return view_string(view_format(&mirror->arena, "dohle %s%s%s", words,
                                    option(mirror, "-b", to.address),
                                    option(mirror, "-F", to.config)));
 }
@@ -112,9 +112,9 @@ static const char *mirror_command(struct mirror *mirror,
     bool is_forward = direction == REMEDY_FORWARD;
     struct cluster_options from = is_forward ? source_cluster(mirror) : local_cluster(mirror);
     struct view all =
-        sasl_format(&mirror->arena, "mirror %s%s%s", words, option(mirror, "--from", from.address),
+        view_format(&mirror->arena, "mirror %s%s%s", words, option(mirror, "--from", from.address),
                     option(mirror, "--from-config", from.config));
-    return command(mirror, sasl_string(all),
+    return command(mirror, view_string(all),
                    is_forward ? local_cluster(mirror) : source_cluster(mirror));
 }
 
@@ -136,7 +136,7 @@ static struct view add_options(struct mirror *mirror,
                                const copy_strings *values)
 {
     backup_foreach (value, *values)
-        words = sasl_format(&mirror->arena, "%.*s%s", SASL_ARG(words),
+        words = view_format(&mirror->arena, "%.*s%s", VIEW_ARG(words),
                             option(mirror, name, view_of_string(*value)));
     return words;
 }
@@ -146,7 +146,7 @@ const char *remedies_demote(struct mirror *mirror,
                             const char *flags)
 {
     const struct copy_options *options = &mirror->job->options;
-    struct view words = sasl_format(&mirror->arena, "demote %s", flags);
+    struct view words = view_format(&mirror->arena, "demote %s", flags);
     if (direction == REMEDY_FORWARD || options->rename.count == 0) {
         words = add_options(mirror, words, "--topic", &options->topic);
         words = add_options(mirror, words, "--exclude-topic", &options->exclude_topic);
@@ -154,10 +154,10 @@ const char *remedies_demote(struct mirror *mirror,
     } else if (options->topic.count + options->exclude_topic.count > 0) {
         /* The patterns are for the other cluster's names. */
         backup_foreach (topic, mirror->topics)
-            words = sasl_format(&mirror->arena, "%.*s%s", SASL_ARG(words),
+            words = view_format(&mirror->arena, "%.*s%s", VIEW_ARG(words),
                                 option(mirror, "--topic", topic->name));
     }
-    return mirror_command(mirror, direction, sasl_string(words));
+    return mirror_command(mirror, direction, view_string(words));
 }
 
 const char *remedies_run(struct mirror *mirror)
@@ -167,9 +167,9 @@ const char *remedies_run(struct mirror *mirror)
     backup_foreach (pair, pairs)
         if (!view_is(pair->name, "source") && !view_is(pair->name, "login") &&
             !view_is(pair->name, "from") && !view_is(pair->name, "from-config"))
-            words = sasl_format(&mirror->arena, "%.*s --%.*s %s", SASL_ARG(words),
-                                SASL_ARG(pair->name), quoted(mirror, pair->value));
-    return mirror_command(mirror, REMEDY_FORWARD, sasl_string(words));
+            words = view_format(&mirror->arena, "%.*s --%.*s %s", VIEW_ARG(words),
+                                VIEW_ARG(pair->name), quoted(mirror, pair->value));
+    return mirror_command(mirror, REMEDY_FORWARD, view_string(words));
 }
 
 /* ---- topics ---------------------------------------------------------------------------------- */
@@ -181,7 +181,7 @@ static const char *demote_topic(struct mirror *mirror, const struct mirror_topic
     struct view rule =
         view_equal(name, topic->name)
             ? VIEW_NULL
-            : sasl_format(&mirror->arena, "%.*s=%.*s", SASL_ARG(name), SASL_ARG(topic->name));
+            : view_format(&mirror->arena, "%.*s=%.*s", VIEW_ARG(name), VIEW_ARG(topic->name));
     return remedies_mirror(mirror, REMEDY_FORWARD, "demote --topic %s%s --set-aside ARCHIVE",
                            quoted(mirror, name), option(mirror, "--rename", rule));
 }
@@ -230,10 +230,10 @@ static void print_for_moved(struct mirror *mirror)
     struct view words = view_of_string(remedies_run(mirror));
     backup_foreach (topic, mirror->topics)
         if (takeover_of_topic(mirror, topic) == TAKEOVER_BY_LOCAL)
-            words = sasl_format(&mirror->arena, "%.*s%s", SASL_ARG(words),
+            words = view_format(&mirror->arena, "%.*s%s", VIEW_ARG(words),
                                 option(mirror, "--exclude-topic", topic->source->name));
     copy_hint(mirror->job, "to leave out the topics that have moved here, run `%.*s`",
-              SASL_ARG(words));
+              VIEW_ARG(words));
 }
 
 static void print_for_conflicts(struct mirror *mirror)
@@ -285,7 +285,7 @@ static void print_acl(struct mirror *mirror, const struct backup_acl *acl)
     struct view resource = view_of_string(acl_name(ACL_TYPES, (int8_t)acl->resource_type));
     if (acl->resource_type != ACL_CLUSTER)
         resource =
-            sasl_format(&mirror->arena, "%.*s:%.*s", SASL_ARG(resource), SASL_ARG(acl->resource));
+            view_format(&mirror->arena, "%.*s:%.*s", VIEW_ARG(resource), VIEW_ARG(acl->resource));
     copy_warn(mirror->job,
               "the source does not have an ACL of this cluster; to remove it, run `%s`",
               remedies_here(mirror, "acl remove %s %s %s%s%s%s", quoted(mirror, acl->principal),
@@ -300,13 +300,13 @@ static void print_quota(struct mirror *mirror, const struct backup_quota *quota)
     struct view words = quota->key;
     backup_foreach (part, quota->entity) {
         struct view type = view_is(part->name, "client-id") ? VIEW("client") : part->name;
-        words = sasl_format(&mirror->arena, "%.*s --%.*s%s%s", SASL_ARG(words), SASL_ARG(type),
+        words = view_format(&mirror->arena, "%.*s --%.*s%s%s", VIEW_ARG(words), VIEW_ARG(type),
                             part->value.null ? "-defaults" : " ",
                             part->value.null ? "" : quoted(mirror, part->value));
     }
     copy_warn(mirror->job,
               "the source does not have a quota of this cluster; to remove it, run `%s`",
-              remedies_here(mirror, "quota delete %.*s", SASL_ARG(words)));
+              remedies_here(mirror, "quota delete %.*s", VIEW_ARG(words)));
 }
 
 static void print_access(struct mirror *mirror)
@@ -333,7 +333,7 @@ static void print_access(struct mirror *mirror)
 
 const char *remedies_import_users(struct mirror *mirror)
 {
-    return sasl_string(sasl_format(
+    return view_string(view_format(
         &mirror->arena,
         "to keep the passwords, save the output of `kafka-configs.sh --zookeeper HOST:PORT --describe --entity-type users` in a file, and run `%s`",
         remedies_here(mirror, "user import FILE")));

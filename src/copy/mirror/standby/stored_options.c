@@ -3,7 +3,7 @@
 
 #include "base/copy_ranges.h"
 #include "core/config.h"
-#include "security/sasl/text.h"
+#include "text/view_text.h"
 
 #define WORD_BYTES_MAX 2800U /* Shares offset.metadata.max.bytes with the names of topics. */
 
@@ -39,13 +39,13 @@ static struct view encode(struct arena *arena, const backup_pairs *pairs)
     uint32_t size = 0;
     backup_foreach (pair, *pairs) {
         struct view item =
-            sasl_format(arena, "%.*s=%.*s", SASL_ARG(pair->name), SASL_ARG(pair->value));
+            view_format(arena, "%.*s=%.*s", VIEW_ARG(pair->name), VIEW_ARG(pair->value));
         if (arena->failed) backup_out_of_memory();
         if (item.size >= sizeof(text) - size) return VIEW_EMPTY;
         memcpy(text + size, item.data, item.size + 1);
         size += item.size + 1;
     }
-    return sasl_base64url(arena, view_of(text, size));
+    return view_base64url(arena, view_of(text, size));
 }
 
 struct view stored_options_encode(struct mirror *mirror)
@@ -60,7 +60,7 @@ struct view stored_options_encode(struct mirror *mirror)
         add(arena, &pairs, "from-config", view_of_string(job->options.from_config));
     if (job->options.replication_factor > 0)
         add(arena, &pairs, "replication-factor",
-            sasl_format(arena, "%lld", job->options.replication_factor));
+            view_format(arena, "%lld", job->options.replication_factor));
     for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
         backup_foreach (value, *values_of(job, &kinds[i]))
             add(arena, &pairs, kinds[i].name, view_of_string(*value));
@@ -70,9 +70,9 @@ struct view stored_options_encode(struct mirror *mirror)
 backup_pairs stored_options_decode(struct arena *arena, struct view word)
 {
     backup_pairs pairs = {0};
-    for (struct view text = sasl_unbase64url(arena, word); text.size > 0;) {
-        struct view value = sasl_until(&text, '\0');
-        struct view name = sasl_until(&value, '=');
+    for (struct view text = view_unbase64url(arena, word); text.size > 0;) {
+        struct view value = view_until(&text, '\0');
+        struct view name = view_until(&value, '=');
         if (value.null) return (backup_pairs){0};
         *BACKUP_ADD(arena, pairs) = (struct backup_pair){name, backup_copy(arena, value)};
     }
@@ -189,7 +189,7 @@ static void inherit(struct mirror *mirror,
     bool has_own = values->count > 0;
     if (has_own && kind->is_pattern) return;
     backup_foreach (pair, *options) {
-        const char *value = sasl_string(pair->value);
+        const char *value = view_string(pair->value);
         if (!view_is(pair->name, kind->name) || selection_matches(values, pair->value)) continue;
         if (has_own && values == &job->options.topic_config) continue;
         if (values == &job->options.delete_extra && !mirror_copies_access(job, value)) continue;
@@ -251,9 +251,9 @@ int stored_options_reverse(struct mirror *mirror, backup_pairs *out)
     backup_foreach (pair, *out) {
         if (has_own || !view_is(pair->name, "rename")) continue;
         struct view target = pair->value;
-        struct view name = sasl_until(&target, '=');
+        struct view name = view_until(&target, '=');
         *BACKUP_ADD(&job->arena, job->options.rename) =
-            sasl_string(sasl_format(&job->arena, "%.*s=%.*s", SASL_ARG(target), SASL_ARG(name)));
+            view_string(view_format(&job->arena, "%.*s=%.*s", VIEW_ARG(target), VIEW_ARG(name)));
     }
     if (job->arena.failed) backup_out_of_memory();
     return rename_check(job);

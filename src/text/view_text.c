@@ -1,5 +1,5 @@
-/* text.c - scanning and building the text of SASL messages and settings. */
-#include "security/sasl/text.h"
+/* view_text.c - see view_text.h. */
+#include "text/view_text.h"
 
 #include <ctype.h>
 #include <stdarg.h>
@@ -9,7 +9,7 @@
 #include "text/json.h"
 #include "text/out.h"
 
-bool sasl_skip(struct view *rest, const char *prefix)
+bool view_skip(struct view *rest, const char *prefix)
 {
     uint32_t size = (uint32_t)strlen(prefix);
     if (rest->size < size || memcmp(rest->data, prefix, size) != 0) return false;
@@ -17,7 +17,7 @@ bool sasl_skip(struct view *rest, const char *prefix)
     return true;
 }
 
-struct view sasl_until(struct view *rest, char separator)
+struct view view_until(struct view *rest, char separator)
 {
     struct view all = *rest;
     const uint8_t *at = all.size > 0 ? memchr(all.data, separator, all.size) : NULL;
@@ -28,31 +28,31 @@ struct view sasl_until(struct view *rest, char separator)
     return view_of(all.data, size);
 }
 
-bool sasl_contains(struct view text, const char *part)
+bool view_contains(struct view text, const char *part)
 {
     return text.size > 0 && memmem(text.data, text.size, part, strlen(part)) != NULL;
 }
 
-bool sasl_is_ignoring_case(struct view text, const char *word)
+bool view_is_ignoring_case(struct view text, const char *word)
 {
     return text.size == strlen(word) && strncasecmp((const char *)text.data, word, text.size) == 0;
 }
 
-bool sasl_in_range(struct view text, uint8_t low, uint8_t high)
+bool view_in_range(struct view text, uint8_t low, uint8_t high)
 {
     for (uint32_t i = 0; i < text.size; i++)
         if (text.data[i] < low || text.data[i] > high) return false;
     return text.size > 0;
 }
 
-bool sasl_is_letters(struct view text)
+bool view_is_letters(struct view text)
 {
     for (uint32_t i = 0; i < text.size; i++)
         if (!isalpha(text.data[i])) return false;
     return text.size > 0;
 }
 
-struct view sasl_format(struct arena *arena, const char *format, ...)
+struct view view_format(struct arena *arena, const char *format, ...)
 {
     va_list list;
     va_start(list, format);
@@ -67,7 +67,7 @@ struct view sasl_format(struct arena *arena, const char *format, ...)
     return view_of(text, (uint32_t)size);
 }
 
-struct view sasl_copy(struct arena *arena, struct view bytes)
+struct view view_copy(struct arena *arena, struct view bytes)
 {
     if (bytes.null) return VIEW_NULL;
     uint8_t *copy = bytes.size > 0 ? arena_get(arena, (size_t)bytes.size + 1) : NULL;
@@ -87,7 +87,7 @@ static struct view encode(struct arena *arena, struct view bytes, bool url)
         if (out.text[i] == '=') out.size_bytes = i;
     }
     if (out.failed) arena->failed = true;
-    struct view text = sasl_copy(arena, view_of(out.text, (uint32_t)out.size_bytes));
+    struct view text = view_copy(arena, view_of(out.text, (uint32_t)out.size_bytes));
     out_free(&out);
     return text;
 }
@@ -95,7 +95,7 @@ static struct view encode(struct arena *arena, struct view bytes, bool url)
 /* Accepts only the one text that encodes the bytes. */
 static struct view decode(struct arena *arena, struct view text, bool url)
 {
-    if (text.size == 0) return sasl_copy(arena, text);
+    if (text.size == 0) return view_copy(arena, text);
     uint8_t *out = arena_get(arena, (size_t)text.size + 4);
     int64_t size = out != NULL ? json_base64((const char *)text.data, text.size, out) : -1;
     if (size < 0) return VIEW_NULL;
@@ -103,22 +103,22 @@ static struct view decode(struct arena *arena, struct view text, bool url)
     return view_equal(encode(arena, bytes, url), text) ? bytes : VIEW_NULL;
 }
 
-struct view sasl_base64(struct arena *arena, struct view bytes)
+struct view view_base64(struct arena *arena, struct view bytes)
 {
     return encode(arena, bytes, false);
 }
 
-struct view sasl_base64url(struct arena *arena, struct view bytes)
+struct view view_base64url(struct arena *arena, struct view bytes)
 {
     return encode(arena, bytes, true);
 }
 
-struct view sasl_unbase64(struct arena *arena, struct view text)
+struct view view_unbase64(struct arena *arena, struct view text)
 {
     return decode(arena, text, false);
 }
 
-struct view sasl_unbase64url(struct arena *arena, struct view text)
+struct view view_unbase64url(struct arena *arena, struct view text)
 {
     return decode(arena, text, true);
 }
