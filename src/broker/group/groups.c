@@ -9,7 +9,7 @@
 #include "broker/group/registry_group.h"
 #include "broker/metadata/failover_hints.h"
 #include "broker/metadata/metadata.h"
-#include "broker/replica/isolation/isolation.h"
+#include "broker/replica/isolation.h"
 #include "broker/security/auth.h"
 #include "broker/shard/rpc.h"
 #include "broker/share/share.h"

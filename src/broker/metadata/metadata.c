@@ -13,7 +13,7 @@
 #include "broker/controller/controller.h"
 #include "broker/metadata/failover_hints.h"
 #include "broker/metadata_listing.h"
-#include "broker/replica/isolation/isolation.h"
+#include "broker/replica/isolation.h"
 #include "broker/security/auth.h"
 #include "core/names.h"
 #include "gen/describe_cluster_request.h"

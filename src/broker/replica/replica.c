@@ -2,7 +2,7 @@
 #include "broker/replica/replica.h"
 
 #include "broker/broker.h"
-#include "broker/replica/demotion/demotion.h"
+#include "broker/replica/demotion.h"
 #include "broker/replica/incoming.h"
 #include "broker/replica/recopy.h"
 #include "broker/replica/replica_inside.h"

@@ -15,7 +15,7 @@
 #include "broker/replica/assignments.h"
 #include "broker/replica/comparison.h"
 #include "broker/replica/damage.h"
-#include "broker/replica/isolation/isolation.h"
+#include "broker/replica/isolation.h"
 #include "broker/replica/isr.h"
 #include "broker/replica/repair.h"
 #include "broker/replica/replacement.h"
@@ -104,7 +104,7 @@ struct replica {
     int32_t in_sync_epoch;       /* See isr_history_removal_is_verified(); 0: unknown. */
     int32_t unknown_epoch;       /* Of its log, which the metadata had not reached; or 0. */
     int64_t acked_end;           /* End offset of acknowledged records, including acks=0. */
-    int64_t demotion_retry_ms;   /* Owned by demotion/; monotonic. */
+    int64_t demotion_retry_ms;   /* Owned by demotion.c; monotonic. */
     uint64_t awaited_room_bytes; /* What its copy needs below the disk limit, or 0. */
     struct refused_fetch *refused_fetch; /* Set by fetch/, and freed with the replica; or NULL. */
     struct repair repair;

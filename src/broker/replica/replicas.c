@@ -1,8 +1,8 @@
 /* replicas.c - creates and deletes the replicas of a shard as the metadata image changes. */
 #include "broker/broker.h"
 #include "broker/disks.h"
-#include "broker/replica/deletion/missed_deletions.h"
 #include "broker/replica/directory.h"
+#include "broker/replica/missed_deletions.h"
 #include "broker/replica/moves.h"
 #include "broker/replica/recopy.h"
 #include "broker/replica/replica_inside.h"

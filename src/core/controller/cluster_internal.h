@@ -3,7 +3,7 @@
 
 #include "base/wheel.h"
 #include "core/controller/cluster.h"
-#include "core/controller/handover/handover.h"
+#include "core/controller/handover.h"
 #include "core/controller/suspicion.h"
 #include "core/join.h"
 #include "core/lifecycle/liveness.h"

@@ -196,7 +196,7 @@ void partition_altered(struct partition *partition,
 void partition_acknowledge_early(struct partition *partition, int64_t end);
 
 /* Whether the proposal would stop acks=all writes, and every member of the ISR has all acknowledged
- * records. One of them may then be elected instead (core/controller/handover/handover.h). */
+ * records. One of them may then be elected instead (core/controller/handover.h). */
 bool partition_may_hand_over(const struct partition *partition, int32_t min_insync);
 
 /* When partition_propose() must be called next. 0: now. INT64_MAX: only after another event. */

@@ -11,7 +11,7 @@
 #include "log/compaction/clean_job.h"
 #include "log/compaction/clean_select.h"
 #include "log/compaction/cleaner.h"
-#include "log/partition/epochs/epochs_flush.h"
+#include "log/partition/epochs_flush.h"
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
 #include "log/partition/loss/damage.h"

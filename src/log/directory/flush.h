@@ -2,7 +2,7 @@
  * epochs, the indexes of unsealed segments, and resume points. Thread: the shard's. */
 #pragma once
 
-#include "log/partition/epochs/epochs_flush.h"
+#include "log/partition/epochs_flush.h"
 #include "log/partition/partition.h"
 
 struct log_flusher {

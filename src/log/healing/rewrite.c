@@ -8,7 +8,7 @@
 #include "log/directory/checkpointer.h"
 #include "log/healing/healing.h"
 #include "log/healing/segment_check.h"
-#include "log/partition/epochs/epochs_flush.h"
+#include "log/partition/epochs_flush.h"
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
 #include "log/partition/loss/missing_head.h"

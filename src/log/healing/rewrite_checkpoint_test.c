@@ -1,7 +1,7 @@
 /* rewrite_checkpoint_test.c - a healed segment waits for the checkpoints that it relies on. */
 #include "log/log_heal.h"
 #include "log/partition/checkpoint_offsets.h"
-#include "log/partition/epochs/epochs_flush.h"
+#include "log/partition/epochs_flush.h"
 #include "test/storage/rig/jobs.h"
 
 #define SEGMENT "/tmp/d/t-0/00000000000000000000.log"

@@ -7,7 +7,7 @@
 #include "log/healing/gaps.h"
 #include "log/healing/healing.h"
 #include "log/log_remote.h"
-#include "log/partition/epochs/epochs_flush.h"
+#include "log/partition/epochs_flush.h"
 #include "log/partition/jobs.h"
 #include "log/partition/lookup.h"
 #include "log/partition/partition_dir.h"

@@ -18,7 +18,7 @@
 #include "log/format/names.h"
 #include "log/format/shutdown_checksum.h"
 #include "log/format/sync_marker.h"
-#include "log/partition/epochs/epochs_flush.h"
+#include "log/partition/epochs_flush.h"
 #include "log/partition/loss/damage.h"
 #include "log/partition/loss/missing_head.h"
 #include "log/partition/partition_dir.h"

@@ -11,7 +11,7 @@
 #include "log/partition/journaling.h"
 #include "log/partition/loss/damage.h"
 #include "log/partition/partition_dir.h"
-#include "log/partition/promoted/producers_promoted.h"
+#include "log/partition/producers_promoted.h"
 #include "log/partition/roll.h"
 #include "log/partition/segment_list.h"
 #include "log/partition/update.h"

@@ -4,7 +4,7 @@
 #include <errno.h>
 
 #include "log/format/names.h"
-#include "log/partition/epochs/epochs_flush.h"
+#include "log/partition/epochs_flush.h"
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
 #include "log/partition/journaling.h"

@@ -4,7 +4,7 @@
 #include "log/format/names.h"
 #include "log/format/verified_offset.h"
 #include "log/log_remote.h"
-#include "log/partition/epochs/epochs_flush.h"
+#include "log/partition/epochs_flush.h"
 #include "log/partition/jobs.h"
 #include "log/partition/partition_dir.h"
 #include "log/retention/retention.h"

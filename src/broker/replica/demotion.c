@@ -1,5 +1,5 @@
 /* demotion.c - see demotion.h. */
-#include "broker/replica/demotion/demotion.h"
+#include "broker/replica/demotion.h"
 
 #include "broker/broker.h"
 #include "core/metadata/copies.h"

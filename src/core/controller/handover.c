@@ -1,5 +1,5 @@
 /* handover.c - see handover.h. */
-#include "core/controller/handover/handover.h"
+#include "core/controller/handover.h"
 
 #include "core/controller/change.h"
 #include "gen/tags/handover_offer.h"

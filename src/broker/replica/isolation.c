@@ -1,5 +1,5 @@
 /* isolation.c - see isolation.h. */
-#include "broker/replica/isolation/isolation.h"
+#include "broker/replica/isolation.h"
 
 #include "broker/broker.h"
 #include "broker/replica/replica.h"

@@ -1,5 +1,5 @@
 /* epochs_flush.c - see epochs_flush.h. */
-#include "log/partition/epochs/epochs_flush.h"
+#include "log/partition/epochs_flush.h"
 
 #include <errno.h>
 

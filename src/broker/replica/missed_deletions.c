@@ -1,5 +1,5 @@
 /* missed_deletions.c - see missed_deletions.h. */
-#include "broker/replica/deletion/missed_deletions.h"
+#include "broker/replica/missed_deletions.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /* producers_promoted.c - see producers_promoted.h and log/shared_ids.h. */
-#include "log/partition/promoted/producers_promoted.h"
+#include "log/partition/producers_promoted.h"
 
 #include "base/copy_ranges.h"
 #include "log/log_remote.h"
