@@ -105,11 +105,6 @@ static bool is_compacted(const struct backup_topic *topic)
 
 /* ---- responses ------------------------------------------------------------------------------- */
 
-bool cluster_source_was_cleaned(const struct batch_header *header)
-{
-    return continuation_was_cleaned(header);
-}
-
 /* Begins a new generation unless the source continues the copy. `header` is of the source's first
  * batch from the last copied offset on; with NULL, only the offsets are compared. */
 static bool check_copy(struct cluster_source *from,

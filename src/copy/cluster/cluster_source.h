@@ -25,10 +25,6 @@ void cluster_source_new_generation(const struct copy_job *job,
                                    struct backup_state *state,
                                    struct backup_partition *partition);
 
-/* Whether compaction may have rewritten the batch. */
-struct batch_header;
-bool cluster_source_was_cleaned(const struct batch_header *header);
-
 /* Whether compaction may have removed a tombstone that was written after this wall-clock time. */
 bool cluster_source_outlived_tombstones(const struct copy_job *job,
                                         const struct backup_topic *topic,
