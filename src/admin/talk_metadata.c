@@ -71,6 +71,13 @@ const partition_metadata *talk_find_partition(const struct talk *talk,
                    compare_partitions);
 }
 
+/* A user who creates one of these gives it the wrong partitions and cleanup policy. */
+static bool is_created_by_brokers(const char *topic)
+{
+    return strcmp(topic, "__consumer_offsets") == 0 || strcmp(topic, "__transaction_state") == 0 ||
+           strcmp(topic, "__share_group_state") == 0 || strcmp(topic, "__remote_log_metadata") == 0;
+}
+
 const topic_metadata *talk_topic(struct talk *talk, const char *name)
 {
     const topic_metadata *topic = talk_find_topic(talk, view_of_string(name));
@@ -87,6 +94,8 @@ const topic_metadata *talk_topic(struct talk *talk, const char *name)
                 secured ? ", or this user may not describe it" : "");
     if (strchr(name, ',') != NULL)
         talk_report(talk, TALK_HINT, "a topic's name has no comma; give each topic separately");
+    else if (is_created_by_brokers(name))
+        talk_report(talk, TALK_HINT, "the brokers create this topic when they first need it");
     else if (nearest.best != NULL)
         talk_report(talk, TALK_HINT, "did you mean \"%s\"?", nearest.best);
     else if (fnmatch("*[!a-zA-Z0-9._-]*", name, 0) == 0)

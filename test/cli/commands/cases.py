@@ -63,6 +63,8 @@ def test_topic_errors():
     assert "INVALID_CONFIG" in dohle.errors, dohle.errors
     dohle("topic", "delete", "t-there", "t-thera", code=1)
     assert 'did you mean "t-there"?' in dohle.errors, dohle.errors
+    dohle("topic", "describe", "__remote_log_metadata", code=1)
+    assert "the brokers create this topic" in dohle.errors and "topic create" not in dohle.errors, dohle.errors
     dohle("topic", "alter", "t-there", code=2)
     assert "no change specified" in dohle.errors, dohle.errors
     dohle("topic", "delete", "t-there")
