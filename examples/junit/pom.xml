@@ -12,7 +12,7 @@
     <dependency>
       <groupId>dohle</groupId>
       <artifactId>dohle-junit</artifactId>
-      <version>0.6.0</version>
+      <version>0.7.0</version>
       <scope>test</scope>
     </dependency>
     <dependency>
