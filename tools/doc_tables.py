@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Regenerate the manual's tables of APIs, settings, metrics, problems, files and tagged fields from schema/.
 
+The lists of the simulator's exceptions come from sim/checkers/excuse_table.c.
 Each table stands between the lines <!-- NAME --> and <!-- end of NAME --> of its page.
 The version in the examples comes from src/cli/version.h.
 """
@@ -183,6 +184,25 @@ def borrowed_fields() -> str:
     return table(["Field", "Where", "Purpose"], ([row["field"], row["in"], row["purpose"]] for row in load(SCHEMA / "tagged_fields.json")["borrowed"]))
 
 
+def exception_effects() -> dict[str, tuple[str, str]]:
+    """The kind and the effect of each of the simulator's exceptions, by its name."""
+    source = re.sub(r'"\s+"', "", (ROOT / "sim/checkers/excuse_table.c").read_text())  # Join adjacent string literals.
+    shared: dict[str, str] = dict(re.findall(r'^static const char (\w+)\[\] =\s+(".*");$', source, re.MULTILINE))
+    effects = {}
+    for row in source.split("] = {\n        ")[1:]:
+        match = re.match(r'"([a-z-]+)", EXCUSE_(RELAXED|SPARED|OPERATOR),.*?\.effect = ("[^\n]*"|\w+)},', row, re.DOTALL)
+        if not match:
+            sys.exit(f"sim/checkers/excuse_table.c: the row {row.split(',')[0]} needs a kind after its name, and .effect as its last field")
+        name, kind, effect = map(str, match.groups())
+        effects[name] = kind, json.loads(shared.get(effect, effect)) + (" This is a known defect." if ".known_fault = true" in row else "")
+    return effects
+
+
+def exceptions(kind: str) -> str:
+    effects = dict.fromkeys(effect for found, effect in exception_effects().values() if found == kind)
+    return "\n".join(f"- {effect}" for effect in effects)
+
+
 BLOCKS = [
     ("docs/reference/files.md", "files", files),
     ("docs/reference/protocol-fields.md", "tagged fields", tagged_fields),
@@ -193,6 +213,9 @@ BLOCKS = [
     ("docs/reference/settings.md", "settings", settings),
     ("docs/metrics.md", "metrics", metrics),
     ("docs/metrics.md", "exported metrics", exported_metrics),
+    ("docs/reference/simulator-exceptions.md", "relaxed", lambda: exceptions("RELAXED")),
+    ("docs/reference/simulator-exceptions.md", "spared", lambda: exceptions("SPARED")),
+    ("docs/reference/simulator-exceptions.md", "steps", lambda: exceptions("OPERATOR")),
 ]
 
 

@@ -34,9 +34,9 @@ void excuse_print_table(FILE *out)
     };
     for (const struct excuse_row *row = excuse_table; row < excuse_table + EXCUSES; row++) {
         bool rare = row->usual_seeds == EXCUSE_RARE;
-        (void)fprintf(out, "%s%s\n  %s\n  docs/%s: %s\n  Used by %s%u of %u seeds of %s.\n",
+        (void)fprintf(out, "%s%s\n  %s\n  For users: %s\n  Used by %s%u of %u seeds of %s.\n",
                       row->name, row->known_fault ? " (a known fault of the server)" : "",
-                      row->reason, row->page, row->sentence, rare ? "at most " : "",
+                      row->reason, row->effect, rare ? "at most " : "",
                       rare ? EXCUSE_RARE_MAX : row->usual_seeds, excuse_sample_seeds[row->sample],
                       runs[row->sample]);
     }

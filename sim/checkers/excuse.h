@@ -123,14 +123,22 @@ enum excuse_sample {
 #define EXCUSE_RARE     0U
 #define EXCUSE_RARE_MAX 4U
 
+enum excuse_kind {
+    EXCUSE_RELAXED,  /* A checker passes what would be a violation. */
+    EXCUSE_SPARED,   /* A fault is left out or undone. */
+    EXCUSE_OPERATOR, /* An operator takes a step. */
+};
+
 struct excuse_row {
     const char *name;
+    enum excuse_kind kind;
     enum excuse_sample sample; /* The kind of run in which its rate is checked. */
     uint32_t usual_seeds;      /* How many of excuse_sample_seeds[sample] used it. */
-    const char *reason;
-    const char *page;     /* Below docs/. */
-    const char *sentence; /* As on that page, without link targets and bold type. */
-    bool known_fault;     /* It hides a fault of the server, and goes with its fix. */
+    const char *reason;        /* What the simulator does. */
+    /* What can happen to a user, or the step that an operator must take. It is Markdown, with
+     * links from docs/reference. */
+    const char *effect;
+    bool known_fault; /* It hides a fault of the server, and goes with its fix. */
 };
 
 extern const struct excuse_row excuse_table[EXCUSES];

@@ -22,10 +22,9 @@ def seeds(*arguments: str, exit_code: int = 0) -> str:
     return result.stdout + result.stderr
 
 
-def table() -> dict[str, tuple[str, str]]:
-    """The page and the sentence of each exception, by its name."""
-    rows = re.findall(r"^([a-z-]+).*\n  \S.*\n  (docs/\S+): (\S.*)\n", seeds("--exceptions"), re.MULTILINE)
-    return {name: (page, sentence) for name, page, sentence in rows}
+def table() -> dict[str, str]:
+    """The effect of each exception, by its name."""
+    return dict(re.findall(r"^([a-z-]+).*\n  \S.*\n  For users: (\S.*)\n", seeds("--exceptions"), re.MULTILINE))
 
 
 def counts(*arguments: str) -> dict[str, tuple[int, int]]:
@@ -34,17 +33,12 @@ def counts(*arguments: str) -> dict[str, tuple[int, int]]:
     return {name: (int(uses), int(using)) for name, uses, using in re.findall(r"([a-z-]+) (\d+)/(\d+)", line)}
 
 
-def plain_text(page: str) -> str:
-    """A page without line breaks, link targets and bold type."""
-    text = re.sub(r"\[([^\]]*)\]\([^)]*\)", r"\1", (ROOT / page).read_text())
-    return " ".join(text.replace("**", "").split())
-
-
-def test_the_manual_has_each_sentence() -> None:
-    rows = table()
-    missing = [f"{name}: {page}: {sentence}" for name, (page, sentence) in rows.items() if sentence not in plain_text(page)]
-    assert rows, "the table is empty"
-    assert not missing, "\n".join(missing)
+def test_the_generated_page_has_the_effect_of_each_exception() -> None:
+    """tools/doc_tables.py parses the table's source, so compare its page with what the compiler has read."""
+    page = (ROOT / "docs/reference/simulator-exceptions.md").read_text()
+    listed = {item.removesuffix(" This is a known defect.") for item in re.findall(r"^- (.*)", page, re.MULTILINE)}
+    assert listed
+    assert listed == set(table().values()), "run tools/doc_tables.py"
 
 
 def test_each_exception_has_a_row_and_is_counted_somewhere() -> None:
