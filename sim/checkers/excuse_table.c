@@ -173,8 +173,8 @@ const struct excuse_row excuse_table[EXCUSES] = {
         "lasting-cut-unchecked", EXCUSE_RELAXED, EXCUSE_IN_CLUSTER, 32,
         .reason = "No progress is required during a lasting cut if the network stalls too, or if "
                   "all writers need a transaction coordinator.",
-        .effect = "Writes can stop during a network outage if other links stall too, or if they "
-                  "are transactional."},
+        .effect = "Writes need not continue during a long network outage if other links stall "
+                  "too, or if all writers use transactions."},
     [EXCUSE_UNREACHABLE_LEADER_STAYS] = {
         "unreachable-leader-stays", EXCUSE_RELAXED, EXCUSE_IN_CLUSTER, EXCUSE_RARE,
         .reason = "No progress is required while a leader's broker port is blocked, if a handover "
@@ -220,8 +220,8 @@ const struct excuse_row excuse_table[EXCUSES] = {
         "unfinished-copy-stays", EXCUSE_RELAXED, EXCUSE_IN_CLUSTER, EXCUSE_RARE,
         .reason = "An unfinished remote segment may stay if the leader cannot tell which records "
                   "it has.",
-        .effect = "An unfinished remote segment can stay in the store until retention deletes "
-                  "it. Consumers never read it."},
+        .effect = "After a crash or a restore, a leader can keep an unfinished remote segment, "
+                  "and logs that. Consumers never read the segment, and retention deletes it."},
 
     /* Crashes and failing disks. */
     [EXCUSE_NEEDED_DISK_SPARED] = {
