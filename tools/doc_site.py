@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Build the manual's site with mdBook, and check its links and anchors with lychee.
 
-The lists of docs/README.md become the navigation. Files outside docs/ that users need, such as the changelog, are copied into the site.
+The lists of docs/README.md become the navigation, and the text before them the first page.
+Files outside docs/ that users need, such as the changelog, are copied into the site.
 The protocol reference comes from build/dohle, or from the program that DOHLE names.
 """
 import argparse
@@ -18,7 +19,7 @@ PREFIX = ROOT / "build/site-tools"
 DOHLE = os.environ.get("DOHLE", str(ROOT / "build/dohle"))
 PACKAGES = ["mdbook=0.5.2", "lychee=0.23.0"]
 OUTSIDE_PAGES = {"README.md": "about.md", "CHANGELOG.md": "changelog.md", "SECURITY.md": "security-policy.md",
-                 "examples/clients.md": "examples/clients.md", "examples/recipes.md": "examples/recipes.md"}
+                 "examples/clients.md": "examples/clients.md", "examples/recipes.md": "examples/recipes.md", "bench/figures.md": "bench/figures.md"}
 # This page only says where the protocol reference is. In the site, the reference's own index replaces it, so links and the navigation lead there.
 PROTOCOL_PAGE, PROTOCOL_FOLDER = "docs/protocol.md", "protocol"
 PICTURE = ROOT / "docs/heartbeat.png"
@@ -115,7 +116,9 @@ def main() -> int:
         pages = Path(book, "src")
         for page in [*OUTSIDE_PAGES, *(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/**/*.md"))]:
             stage_page(page, pages, options.source_url)
-        (pages / "SUMMARY.md").write_text(navigation((pages / "index.md").read_text()))
+        index = (pages / "index.md").read_text()
+        (pages / "SUMMARY.md").write_text(navigation(index))
+        (pages / "index.md").write_text(index.partition("\n## ")[0])
         shutil.copytree(ROOT / "tools/site", book, dirs_exist_ok=True)
         subprocess.run([PREFIX / "bin/mdbook", "build", "--dest-dir", site, book], check=True)
     write_protocol_reference(site / PROTOCOL_FOLDER)

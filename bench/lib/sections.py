@@ -1,4 +1,4 @@
-"""The tables of docs/performance.md that have their own commands, and the option --publish of these commands."""
+"""The published tables that have their own commands, and the option --publish of these commands."""
 import argparse
 import json
 
@@ -10,7 +10,7 @@ from dohle import build_lock
 
 def add_option(parser: argparse.ArgumentParser) -> None:
     parser.allow_abbrev = False  # bench/run chooses the build by this word.
-    parser.add_argument("--publish", action="store_true", help="measure the profile-guided build, and write the rows into docs/performance.md")
+    parser.add_argument("--publish", action="store_true", help="measure the profile-guided build, and write the rows into their published table")
 
 
 def in_order(rows: list[list[str]], label_count: int) -> list[list[str]]:

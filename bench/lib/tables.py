@@ -1,4 +1,4 @@
-"""The results file, and what is generated from it: the table and the plot of docs/performance.md, bench/targets.md and the README's figures."""
+"""The results files, and what is generated from them: the plot, and the tables of docs/performance.md, bench/ and the README."""
 import argparse
 import hashlib
 import json
@@ -9,6 +9,7 @@ import subprocess
 import sys
 from collections.abc import Iterable, Iterator
 from pathlib import Path
+from typing import NamedTuple
 
 from catalog import CLOUD_PRODUCERS_MB_PER_S, EQUAL_DURABILITY, PUBLISHED, WORKLOADS, Target
 from dohle import ROOT
@@ -19,29 +20,26 @@ from workloads import LARGE_BATCHES
 
 RESULTS, SECTIONS = ROOT / "bench/results/latest.json", ROOT / "bench/results/sections.json"
 PAGE, PLOT, README = ROOT / "docs/performance.md", ROOT / "docs/performance.svg", ROOT / "README.md"
-TARGETS = ROOT / "bench/targets.md"
+FIGURES, TARGETS = ROOT / "bench/figures.md", ROOT / "bench/targets.md"
+LONG_SECTIONS = {"commits"}  # These are in FIGURES, and the other sections in PAGE.
 VENV, REQUIREMENTS = ROOT / "build/plot-venv", ROOT / "bench/requirements.txt"
 NOISY = 1.25  # The range is shown if the largest round exceeds the smallest by this factor.
 SERVER_TITLES = {"default": "Dohle default", "replicated": "Dohle `replicated`", "kafka": "Kafka", KAFKA_SYNC: "Kafka that syncs", "floor": "Floor"}
 COLUMNS = {server: SERVER_TITLES[server] for pair in EQUAL_DURABILITY for server in pair} | {"kafka": "Kafka default", "floor": "Floor"}
 SHORT_TITLES = SERVER_TITLES | {"default": "default", "replicated": "`replicated`", "floor": "floor"}
 RATIOS = dict(zip((*EQUAL_DURABILITY, ("default", "kafka")), ("Ratio with syncs", "Ratio without syncs", "Ratio of defaults"), strict=True))
-HEADLINE_SERVERS = [server for pair in EQUAL_DURABILITY for server in pair]
 NO_RESULTS = "No figures are recorded. `./dev bench` measures them."
 ORIGIN = "Measured on {date} with the {build} build of revision {revision}; {kafka}; {machine}."
-HEADLINES = [("start", "start_ms"), ("single", "peak_rss_mib"), ("single", "total_cpu_us"), ("replication-tls-light", "total_cpu_us"),
-             ("produce-1m", "mb_per_s"), ("produce-1m-paced", "p99_ms")]
-# For each row of the README that comes from a section: its title, and the section's name, row and columns.
-CLOUD_PRODUCERS = ("Simulated cloud disk, four Java producers: throughput, MB/s", "cloud", "Four Java producers", ["MB/s"])
-SECTION_HEADLINES = [("Simulated cloud disk, 16 KiB batches: throughput, MB/s", "cloud", "16 KiB batches", ["MB/s"]), CLOUD_PRODUCERS,
-                     ("Failover after `kill -9` of a broker: pause of a Java / librdkafka producer, s", "failover", "`kill -9` of a broker",
-                      ["Java", "librdkafka"])]
-CLIENT_HEADLINES = ["Producer tool, 1 partition, records/s", "End-to-end latency tool, mean, ms"]  # Rows of `./dev bench clients`.
+# The rows that the README has besides the largest losses.
+HEADLINES = ["Start: first acknowledged record, ms", "Produce, single records: peak RSS, MiB",
+             "Three nodes, TLS: CPU per record at 500/s with kernel threads, µs", "Producer tool, 1 partition, records/s"]
+THROUGHPUT_LOSSES, OTHER_LOSSES = 2, 1  # How many of each the README has.
+# A row of the targets: its title, and the section's name, row and column.
+CLOUD_PRODUCERS = ("Simulated cloud disk, four Java producers: throughput, MB/s", "cloud", "Four Java producers", "MB/s")
 # The columns of sections that compare at equal durability: the section, the column, and whether higher is better.
 SECTION_FIGURES = [("cloud", "MB/s", True), ("file systems", "MB/s", True), ("file systems", "p99, ms", False)]
 SECTION_TITLES = {"cloud": "Simulated cloud disk", "file systems": "1 MB batches"}
-BETTER = {True: "higher", False: "lower"}  # By higher_is_better.
-MIN_TIE = 0.7  # Below this ratio, Kafka's lead is more than noise.
+MIN_TIE, MAX_TIE = 0.7, 1.4  # Outside these ratios, a lead is more than noise.
 MIN_SERVED_SHARE = 0.95  # Of a fixed rate.
 MAX_BUSY_SHARE = 0.9  # Of the machine's cores, at a fixed rate.
 
@@ -52,7 +50,7 @@ def load() -> Json:
 
 
 def load_sections() -> Json:
-    """By the name of a block of the page: the origin of its table, the "header" and the "rows". See sections.py."""
+    """By the name of a generated block: the origin of its table, the "header" and the "rows". See sections.py."""
     return json.loads(SECTIONS.read_text()) if SECTIONS.exists() else {}
 
 
@@ -180,8 +178,7 @@ def comparison(results: Json) -> str:
     lines = [[title(name, key), *(cell(results, name, key, server) for server in COLUMNS),
               *(number(ratio, 2) if (ratio := advantage(results, name, key, *pair)) else "" for pair in RATIOS)]
              for name, key in rows(results)]
-    return "\n\n".join([f"![The ratios of the table below]({PLOT.name})",
-                        table(["Figure", *COLUMNS.values(), *RATIOS.values()], lines), notes(results)])
+    return "\n\n".join([table(["Figure", *COLUMNS.values(), *RATIOS.values()], lines), notes(results)])
 
 
 def section_cells(sections: Json, name: str, column: str) -> dict[str, dict[str, str]]:
@@ -223,55 +220,58 @@ def targets(results: Json) -> str:
     sections = load_sections()
     lines = [["The lowest ratio of all rows, at equal durability", equal_durability_verdict(results, sections, *pair)] for pair in EQUAL_DURABILITY]
     lines += [[title(name, key), verdict(results, name, key, target)] for name, key in rows(results) for target in WORKLOADS[name].rows[key].targets]
-    text, name, label, (column,) = CLOUD_PRODUCERS
+    text, name, label, column = CLOUD_PRODUCERS
     value = value_of(section_cells(sections, name, column).get(label, {}).get("default"))
     outcome = "unknown" if value is None else f"{'met' if value >= CLOUD_PRODUCERS_MB_PER_S else '**missed**'} ({number(value)})"
     return table(["Figure", "Target"], [*lines, [text, f"default ≥ {CLOUD_PRODUCERS_MB_PER_S}: {outcome}"]])
 
 
-def headline_rows(results: Json) -> list[tuple[str, str]]:
-    """HEADLINES, and every row that Kafka wins in a pair of equal durability.
+class Pair(NamedTuple):
+    """The figures of a mode of Dohle and of a Kafka in one row of any table."""
+    title: str
+    higher_is_better: bool
+    dohle: str
+    kafka: str
 
-    A row that needs a remark is left out, unless Kafka wins it, or the remark is about the Kafka that syncs, which often cannot keep up.
-    """
-    def needs_remark(name: str) -> bool:
-        return any(problems(result) for server, result in measurements(results, name).items() if server not in (KAFKA_SYNC, "floor"))
-
-    lowest = {row: min(ratios) for row in rows(results) if (ratios := [ratio for pair in EQUAL_DURABILITY if (ratio := advantage(results, *row, *pair))])}
-    chosen = [row for row in HEADLINES if row in lowest and (lowest[row] < 1 or not needs_remark(row[0]))]
-    return chosen + [row for row, ratio in lowest.items() if ratio < 1 and row not in chosen]
-
-
-def section_headlines(sections: Json) -> Iterator[list[str]]:
-    """SECTION_HEADLINES, and every row that Kafka wins. A cell of the failover table has the time for writes first."""
-    chosen = list(SECTION_HEADLINES)
-    for name, label, column, ratio in (entry for pair in EQUAL_DURABILITY for entry in section_ratios(sections, *pair)):
-        if ratio and ratio < 1 and all(entry[1:] != (name, label, [column]) for entry in chosen):
-            chosen.append((f"{SECTION_TITLES[name]}, {label}: {column.replace('MB/s', 'throughput, MB/s')}", name, label, [column]))
-    for text, name, label, columns in chosen:
-        cells = [section_cells(sections, name, column).get(label, {}) for column in columns]
-        if {"default", "kafka"} <= set(cells[0]):
-            yield [text, BETTER[(name, columns[0], True) in SECTION_FIGURES],
-                   *(" / ".join(re.sub(r" / .*| \(.*\)", "", column[server]) for column in cells) if server in cells[0] else "not run"
-                     for server in HEADLINE_SERVERS)]
+    @property
+    def ratio(self) -> float:
+        """Above 1 if Dohle leads. 0 if a figure is missing."""
+        ours, theirs = value_of(self.dohle), value_of(self.kafka)
+        return (ours / theirs if self.higher_is_better else theirs / ours) if ours and theirs else 0
 
 
-def client_headlines(sections: Json) -> Iterator[list[str]]:
-    """CLIENT_HEADLINES, and every row in which Kafka beats `replicated`."""
-    for label, default, _, replicated, kafka, *_ in sections.get("clients", {}).get("rows", ()):
-        higher, ours, theirs = not label.endswith(", ms"), value_of(replicated) or 0, value_of(kafka) or 0
-        if label in CLIENT_HEADLINES or (ours < theirs if higher else ours > theirs):
-            yield [label, BETTER[higher], default, "not run", replicated, kafka]
+def pairs(results: Json, sections: Json, server: str, kafka: str) -> list[Pair]:
+    """From the main table, Kafka's tools and SECTION_FIGURES, if both servers have a figure."""
+    found = [Pair(title(name, key), WORKLOADS[name].rows[key].higher_is_better,
+                  *(cell(results, name, key, column, with_range=False) for column in (server, kafka))) for name, key in rows(results)]
+    for row in sections.get("clients", {}).get("rows", ()):
+        cells = dict(zip(sections["clients"]["header"], row, strict=True))
+        found.append(Pair(row[0].replace("Cloud disk", SECTION_TITLES["cloud"]), not row[0].endswith(", ms"),
+                          *(cells.get(COLUMNS[column], "") for column in (server, kafka))))
+    for name, heading, higher_is_better in SECTION_FIGURES:
+        for label, cells in section_cells(sections, name, heading).items():
+            found.append(Pair(f"{SECTION_TITLES[name]}, {label}: {heading}", higher_is_better,
+                              *(re.sub(r" \(.*\)", "", cells.get(column, "")) for column in (server, kafka))))
+    return [pair for pair in found if pair.ratio]
 
 
-def headlines(results: Json) -> str:
-    lines = [[title(name, key), BETTER[WORKLOADS[name].rows[key].higher_is_better],
-              *(cell(results, name, key, server, with_range=False) for server in HEADLINE_SERVERS)] for name, key in headline_rows(results)]
-    text = table(["Figure", "Better", *(COLUMNS[server] for server in HEADLINE_SERVERS)],
-                 [*client_headlines(load_sections()), *lines, *section_headlines(load_sections())])
+def headline_rows(results: Json, sections: Json) -> list[Pair]:
+    """HEADLINES, except a win that has a caveat, and then the largest losses."""
+    defaults = pairs(results, sections, "default", "kafka")
+    chosen = [pair for text in HEADLINES for pair in defaults if pair.title == text and (pair.ratio < 1 or "†" not in pair.dohle + pair.kafka)]
+    losses = sorted((pair for pair in defaults if pair.ratio < MIN_TIE), key=lambda pair: pair.ratio)
+    largest = ([pair for pair in losses if pair.higher_is_better][:THROUGHPUT_LOSSES]
+               + [pair for pair in losses if not pair.higher_is_better][:OTHER_LOSSES])
+    return [pair for pair in chosen if pair not in largest] + largest
+
+
+def headlines(results: Json, sections: Json) -> str:
+    lines = [[pair.title, f"**{pair.dohle}**" if pair.ratio > MAX_TIE else pair.dohle, f"**{pair.kafka}**" if pair.ratio < MIN_TIE else pair.kafka]
+             for pair in headline_rows(results, sections)]
+    text = table(["With default settings", "Dohle", "Kafka"], lines)
     return (f"{text}\n\n"
-            f"Dohle's {results['build']} build; {results['kafka']}, untuned, with a 1 GiB heap; nodes and clients share {results['machine']}."
-            + "\nA figure with † has a [caveat](docs/performance.md#results)." * ("†" in text))
+            f"Dohle's {results['build']} build; {results['kafka']} with a 1 GiB heap; {results['machine'].partition(',')[0]}."
+            + "\nA figure with † has a [caveat](bench/figures.md#the-main-table)." * ("†" in text))
 
 
 def plot_input(results: Json) -> tuple[str, str]:
@@ -300,10 +300,12 @@ def draw(results: Json, path: Path) -> None:
 
 def outdated(results: Json) -> dict[Path, str]:
     """The new text of each document whose generated blocks differ from the results."""
-    blocks = [(PAGE, "comparison", comparison(results)), (TARGETS, "targets", targets(results))]
-    blocks += [(PAGE, name, f"{table(section['header'], section['rows'])}\n\n{ORIGIN.format(**section)}") for name, section in load_sections().items()]
+    sections = load_sections()
+    blocks = [(FIGURES, "comparison", comparison(results)), (TARGETS, "targets", targets(results))]
+    blocks += [(FIGURES if name in LONG_SECTIONS else PAGE, name, f"{table(section['header'], section['rows'])}\n\n{ORIGIN.format(**section)}")
+               for name, section in sections.items()]
     if results:
-        blocks.append((README, "headline figures", headlines(results)))
+        blocks.append((README, "headline figures", headlines(results, sections)))
     texts = {path: path.read_text() for path, _, _ in blocks}
     for path, name, block in blocks:
         before, opening, rest = texts[path].partition(f"<!-- {name} -->")

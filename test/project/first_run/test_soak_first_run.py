@@ -16,18 +16,25 @@ def system():
     debian_13.create()
 
 
-def test_dev_run_serves_the_example():
-    shell("./dev run --help; sudo apt-get install -y -qq --no-install-recommends kcat", online=True)
-    commands, outputs = zip(*manual.commands("README.md"), strict=True)
+def with_dev_run(*commands):
+    """Returns what the commands print."""
     output = shell(f"""exec 3< <(exec ./dev run 2> ~/server.log); server=$!
                        trap 'cat ~/server.log' ERR
                        head -n 1 <&3
                        {"; ".join(commands)}
-                       kcat -b localhost:9092 -t birds -C -e -q
                        kill $server; wait $server""")
     ready, rest = output.split("\n", 1)
     assert ready.startswith(f"dohle is ready: 127.0.0.1:9092, node 1, in /home/{debian_13.USER}/{debian_13.SOURCE}/dohle-data")
-    assert manual.masked(rest) == manual.masked("".join(outputs)) + "jackdaw\n"
+    return rest
+
+
+def test_dev_run_serves_the_example():
+    """The example needs only what ./dev installs. Afterwards, kcat reads its record."""
+    shell("./dev run --help", online=True)
+    commands, outputs = zip(*manual.commands("README.md"), strict=True)
+    assert manual.masked(with_dev_run(*commands)) == manual.masked("".join(outputs))
+    shell("sudo apt-get install -y -qq --no-install-recommends kcat", online=True)
+    assert with_dev_run("kcat -b localhost:9092 -t birds -C -e -q") == "jackdaw\n"
 
 
 def test_dev_test_passes():
