@@ -106,3 +106,9 @@ def test_sources_on_the_command_line():
     done = run_test_tier("source_paths.py:test_counting", cwd="test/project/runner")
     assert done.stdout.startswith("test/project/runner/source_paths.py selects: project/runner\n"), done
     assert done.returncode == 0 and done.stdout.endswith("\n2 passed, 0 failed, 0 skipped\n"), done
+
+
+def test_sources_are_relative_to_the_caller_of_dev():
+    listed = subprocess.check_output(["../../dev", "test", "--list", "access.c"], cwd=ROOT / "src/registry", text=True,
+                                     env=dict(os.environ, DOHLE_NO_INSTALL="1"))
+    assert REGISTRY <= set(listed.splitlines()), listed
