@@ -12,7 +12,7 @@ import shutil
 import sys
 from pathlib import Path
 
-from download import HERE, pinned_sources
+from download import HERE, used_sources
 
 ROOT = HERE.parents[1]
 README = """Dohle is licensed under Apache-2.0: see LICENSE and NOTICE.
@@ -35,11 +35,11 @@ def write_licenses(downloads: Path, licenses: Path) -> None:
              "zig.txt": zig / "LICENSE", "musl.txt": zig / "lib/libc/musl/COPYRIGHT",
              "unicode-data.txt": Path("/usr/share/doc/unicode-data/copyright")}  # For RE2's tables.
     texts |= {f"{name}.txt": zig / "lib" / name / "LICENSE.TXT" for name in ("libcxx", "libcxxabi", "libunwind")}
-    texts |= {f"{source.name}.txt": downloads / "sources" / source.name / "debian/copyright" for source in pinned_sources()}
+    texts |= {f"{source.name}.txt": downloads / "sources" / source.name / "debian/copyright" for source in used_sources(downloads)}
     shutil.copytree("/usr/share/common-licenses", licenses / "common-licenses")
     for name, text in texts.items():
         shutil.copyfile(text, licenses / name)
-    (licenses / "README").write_text(README + "".join(f"{source.name:14} {source.version}\n" for source in pinned_sources()))
+    (licenses / "README").write_text(README + "".join(f"{source.name:14} {source.version}\n" for source in used_sources(downloads)))
 
 
 def main(program: Path, target: str, downloads: Path, bundle: Path) -> None:
