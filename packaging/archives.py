@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""Write the language packages and the Helm chart: archives.py KIND[,KIND]... VERSION OUT [BUNDLE]...
+"""Write the language packages and the Helm chart: archives.py [--names FILE] KIND[,KIND]... VERSION OUT [BUNDLE]...
 
 Each BUNDLE was made by bundle.py or cross/assemble.py. There is a wheel and a tar file for each; the npm, Maven and Go packages hold them all.
+With the FILE of names.py, the packages get the names and details under which they are published.
 File times are fixed, so the same input gives the same bytes.
 """
 import base64
@@ -17,8 +18,12 @@ import tarfile
 import tempfile
 import zipfile
 from collections.abc import Iterator
+from email.utils import parseaddr
 from pathlib import Path
 from typing import NamedTuple
+from xml.sax.saxutils import escape
+
+from names import Names, read_names
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent
@@ -36,6 +41,21 @@ var {system}Archive string
 func init() {{ bundles["{system}"] = bundle{{"{name}", {system}Archive}} }}
 """
 
+# What Maven Central requires.
+POM_DETAILS = """  <url>{repository}</url>
+  <scm>
+    <url>{repository}</url>
+    <connection>scm:git:{repository}.git</connection>
+    <developerConnection>scm:git:{repository}.git</developerConnection>
+  </scm>
+  <developers>
+    <developer>
+      <name>{name}</name>
+      <email>{address}</email>
+    </developer>
+  </developers>
+"""
+
 Files = dict[str, bytes]  # By the path in the archive.
 
 
@@ -46,6 +66,12 @@ def read(directory: Path, prefix: str, pattern: str = "**/*") -> Files:
 
 def terms(prefix: str) -> Files:
     return read(ROOT, prefix, "LICENSE") | read(ROOT, prefix, "NOTICE")
+
+
+def readme(prefix: str, names: Names) -> Files:
+    """For the package's page in a registry."""
+    text = f"# Dohle\n\nA Kafka server for tests, with faults on demand. See [the manual]({names.manual}).\n"
+    return {f"{prefix}README.md": text.encode()} if names.repository else {}
 
 
 class Platform(NamedTuple):
@@ -99,13 +125,17 @@ def write_tar(path: Path, files: Files) -> Path:
     return path
 
 
-def wheel(version: str, out: Path, bundles: list[Path]) -> Iterator[Path]:
+def wheel(version: str, out: Path, bundles: list[Path], names: Names) -> Iterator[Path]:
     info = f"dohle-{version}.dist-info/"
+    metadata = (HERE / "python/METADATA").read_text().replace("@VERSION@", version)
+    if names.repository:
+        details = f"Maintainer-email: {names.maintainer}\nProject-URL: Source, {names.repository}\nProject-URL: Documentation, {names.manual}\n"
+        metadata = metadata.replace("\n\n", f"\n{details}\n", 1)
     for bundle in bundles:
         tag = f"py3-none-{platform(bundle).wheel_tag}"
         files = read(HERE / "python/dohle", "dohle/") | read(bundle, "dohle/native/") | terms(f"{info}licenses/")
         files |= read(HERE / "python", info, "entry_points.txt")
-        files[f"{info}METADATA"] = (HERE / "python/METADATA").read_text().replace("@VERSION@", version).encode()
+        files[f"{info}METADATA"] = metadata.encode()
         files[f"{info}WHEEL"] = f"Wheel-Version: 1.0\nGenerator: dohle\nRoot-Is-Purelib: false\nTag: {tag}\n".encode()
         record = "".join(f"{name},sha256={base64.urlsafe_b64encode(hashlib.sha256(data).digest()).decode().rstrip('=')},{len(data)}\n"
                          for name, data in files.items())
@@ -113,31 +143,47 @@ def wheel(version: str, out: Path, bundles: list[Path]) -> Iterator[Path]:
         yield write_zip(out / f"dohle-{version}-{tag}.whl", files)
 
 
-def npm(version: str, out: Path, bundles: list[Path]) -> Iterator[Path]:
-    files = read(HERE / "node", "package/", "*") | terms("package/")
-    files["package/package.json"] = json.dumps(json.loads(files["package/package.json"]) | {"version": version}, indent=2).encode()
+def npm(version: str, out: Path, bundles: list[Path], names: Names) -> Iterator[Path]:
+    files = read(HERE / "node", "package/", "*") | terms("package/") | readme("package/", names)
+    manifest = json.loads(files["package/package.json"]) | {"name": names.npm, "version": version}
+    if names.repository:
+        # Trusted publishing requires the repository.
+        manifest |= {"author": names.maintainer, "homepage": names.manual, "repository": {"type": "git", "url": f"git+{names.repository}.git"}}
+    files["package/package.json"] = json.dumps(manifest, indent=2).encode()
     for bundle in bundles:
         files |= read(bundle, f"package/native/{platform(bundle).folder}/")
     yield write_tar(out / f"dohle-{version}.tgz", files)
 
 
-def compile_java(pom: Path) -> Files:
-    if not shutil.which("mvn") or not shutil.which("javac"):
+def compile_java(pom: Path, *tool: str) -> Files:
+    """The output of javac or javadoc."""
+    if not shutil.which("mvn") or not shutil.which(tool[0]):
         sys.exit("package: the Maven package needs a JDK and Maven; run apt-get install default-jdk-headless maven")
     with tempfile.TemporaryDirectory() as work:
         subprocess.run(["mvn", "-q", "-B", "-f", pom, "dependency:copy-dependencies", f"-DoutputDirectory={work}/jars"],
                        check=True, stdout=sys.stderr)
-        subprocess.run(["javac", "--release", "11", "-g", "-Xlint:all", "-Werror", "-cp", f"{work}/jars/*", "-d", f"{work}/classes",
+        subprocess.run([*tool, "--release", "11", "-cp", ":".join(map(str, Path(work, "jars").iterdir())), "-d", f"{work}/output",
                         *sorted(HERE.glob("java/src/**/*.java"))], check=True)
-        return read(Path(work, "classes"), "")
+        return read(Path(work, "output"), "")
 
 
-def maven(version: str, out: Path, bundles: list[Path]) -> Iterator[Path]:
+def pom_text(version: str, names: Names) -> str:
+    text = (HERE / "java/pom.xml").read_text().replace("${revision}", version).replace("<groupId>dohle<", f"<groupId>{names.maven_group}<")
+    if not names.repository:
+        return text
+    name, address = map(escape, parseaddr(names.maintainer))
+    return text.replace("  <licenses>", POM_DETAILS.format(repository=names.repository, name=name, address=address) + "  <licenses>")
+
+
+def maven(version: str, out: Path, bundles: list[Path], names: Names) -> Iterator[Path]:
     pom = out / f"dohle-junit-{version}.pom"
-    pom.write_text((HERE / "java/pom.xml").read_text().replace("${revision}", version))
+    pom.write_text(pom_text(version, names))
     manifest = f"Manifest-Version: 1.0\nAutomatic-Module-Name: dohle\nImplementation-Version: {version}\n"
-    files = {"META-INF/MANIFEST.MF": manifest.encode(), "META-INF/maven/dohle/dohle-junit/pom.xml": pom.read_bytes()}
-    files |= terms("META-INF/") | compile_java(pom)
+    files = {"META-INF/MANIFEST.MF": manifest.encode()}
+    if not names.repository:
+        # Maven installs this POM with the jar. It would also deploy it with the jar, but a release's POM must be uploaded last.
+        files["META-INF/maven/dohle/dohle-junit/pom.xml"] = pom.read_bytes()
+    files |= terms("META-INF/") | compile_java(pom, "javac", "-g", "-Xlint:all", "-Werror")
     for bundle in bundles:
         prefix = f"dohle/native/{platform(bundle).folder}/"
         native = read(bundle, "")
@@ -146,10 +192,14 @@ def maven(version: str, out: Path, bundles: list[Path]) -> Iterator[Path]:
         files |= {prefix + name: data for name, data in native.items()}
     yield write_zip(out / f"dohle-junit-{version}.jar", files)
     yield pom
+    if names.repository:
+        yield write_zip(out / f"dohle-junit-{version}-sources.jar", read(HERE / "java/src/main/java", "") | terms("META-INF/"))
+        yield write_zip(out / f"dohle-junit-{version}-javadoc.jar", compile_java(pom, "javadoc", "-quiet", "-notimestamp", "-Xdoclint:none"))
 
 
-def go(version: str, out: Path, bundles: list[Path]) -> Iterator[Path]:
-    files = read(HERE / "go", "dohle-go/") | terms("dohle-go/")
+def go(version: str, out: Path, bundles: list[Path], names: Names) -> Iterator[Path]:
+    files = read(HERE / "go", "dohle-go/") | terms("dohle-go/") | readme("dohle-go/", names)
+    files["dohle-go/go.mod"] = files["dohle-go/go.mod"].replace(b"module dohle\n", f"module {names.go_module}\n".encode())
     for bundle in bundles:
         target, native = platform(bundle), read(bundle, "")
         with tempfile.TemporaryDirectory() as work:
@@ -161,25 +211,36 @@ def go(version: str, out: Path, bundles: list[Path]) -> Iterator[Path]:
     yield write_tar(out / f"dohle-go-{version}.tar.gz", files)
 
 
-def tar(version: str, out: Path, bundles: list[Path]) -> Iterator[Path]:
+def tar(version: str, out: Path, bundles: list[Path], names: Names) -> Iterator[Path]:
     for bundle in bundles:
         yield write_tar(out / f"dohle-{version}-{platform(bundle).tar_name}.tar.gz", read(bundle, "dohle/"))
 
 
-def helm(version: str, out: Path, bundles: list[Path]) -> Iterator[Path]:
+def helm(version: str, out: Path, bundles: list[Path], names: Names) -> Iterator[Path]:
     files = read(HERE / "helm/dohle", "dohle/") | terms("dohle/")
     files["dohle/Chart.yaml"] = re.sub(rb"(?m)^version: .*", f'version: {version}\nappVersion: "{version}"'.encode(), files["dohle/Chart.yaml"])
+    if names.repository:
+        name, address = map(json.dumps, parseaddr(names.maintainer))
+        files["dohle/Chart.yaml"] += f"home: {names.manual}\nsources: [{names.repository}]\nmaintainers: [{{name: {name}, email: {address}}}]\n".encode()
+    if names.registry:
+        default = f'image: "{names.registry}/{names.image}:{version}"'
+        files["dohle/values.yaml"], count = re.subn(rb'\A#.*\nimage: ""', default.encode(), files["dohle/values.yaml"])
+        assert count == 1
     yield write_tar(out / f"dohle-chart-{version}.tgz", files)
 
 
-def main(kinds: str, version: str, out: str, *bundles: str) -> None:
+def main(names: Names, kinds: str, version: str, out: str, *bundles: str) -> None:
     writers = {writer.__name__: writer for writer in (wheel, npm, maven, go, tar, helm)}
     for kind in kinds.split(","):
-        for path in writers[kind](version, Path(out), [Path(bundle) for bundle in bundles]):
+        for path in writers[kind](version, Path(out), [Path(bundle) for bundle in bundles], names):
             print(f"package: {path}, {path.stat().st_size} bytes", file=sys.stderr)
 
 
 if __name__ == "__main__":
-    if len(sys.argv) < 4:
-        sys.exit(__doc__)
-    main(*sys.argv[1:])
+    match sys.argv[1:]:
+        case ["--names", file, kinds, version, out, *bundles]:
+            main(read_names(Path(file)), kinds, version, out, *bundles)
+        case [kinds, version, out, *bundles]:
+            main(Names(), kinds, version, out, *bundles)
+        case _:
+            sys.exit(__doc__)
