@@ -89,8 +89,9 @@ def copy_libraries(program: Path, sysroot: Path, cpu: str, lib: Path) -> dict[st
 def static_libraries(sysroot: Path, cpu: str) -> dict[str, Path]:
     """For each archive that the Makefile links, the shared library of the same source package."""
     flags = output("make", "-s", "-C", ROOT, "print-libs", "GEN_STAMP=").split("-Wl,-Bdynamic")[0]
-    shared_names = {"yaml": "yaml-0"}
-    return {f"lib{name}.a": find(sysroot, cpu, f"lib{shared_names.get(name, name)}.so.*") for name in [LINKED, *re.findall(r"(?<!\S)-l(\S+)", flags)]}
+    # A separate GCC may have linked libstdc++.so.6 to its own, newer file.
+    patterns = {"yaml": "libyaml-0.so.*", "stdc++": "libstdc++.so.6.*"}
+    return {f"lib{name}.a": find(sysroot, cpu, patterns.get(name, f"lib{name}.so.*")) for name in [LINKED, *re.findall(r"(?<!\S)-l(\S+)", flags)]}
 
 
 def separate_gcc_version(sysroot: Path) -> str | None:
