@@ -15,11 +15,12 @@ UNIT_ENVIRONMENT = ["CMOCKA_MESSAGE_OUTPUT=STDOUT", "ASAN_OPTIONS=detect_leaks=1
                     "UBSAN_OPTIONS=print_stacktrace=1"]
 # CI runs these suites only if their own folder has changed, or a path that starts with one of their inputs. They are soaks too.
 INPUTS = {
-    "test/project/packaging/run-interop": ("packaging/", "examples/", "Makefile", "pyproject.toml", "README.md", "docs/test/",
+    "test/project/packaging/run-interop": ("packaging/", "examples/", "Makefile", "pyproject.toml", "README.md", "docs/test/", "docs/registry.md",
                                            "src/cli/testing/", "src/cli/version.h", "tools/link-flags"),
     "test/project/package/run-interop": ("packaging/", "examples/", "Makefile", "docs/install.md", "docs/container.md",
                                          "test/lib/debian_root.py", "tools/link-flags"),
-    "test/project/site/run-interop": ("docs/", "examples/", "README.md", "CHANGELOG.md", "SECURITY.md", "tools/doc_site.py", "tools/site/",
+    "test/project/publish/run-interop": ("packaging/", ".github/", "dev", "CHANGELOG.md"),
+    "test/project/site/run-interop": ("docs/", "examples/", "README.md", "CHANGELOG.md", "SECURITY.md", "tools/doc_site.py", "tools/site/", "bench/figures.md",
                                       "src/cli/wire/", "src/text/", "schema/messages/", "web/wire.css", "web/wire.js"),
     "test/sim/clang/run-interop": ("sim/", "src/io/sim/", "Makefile", "test/sim/run-interop"),
 }
