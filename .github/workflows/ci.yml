@@ -1,6 +1,6 @@
 # Runs the parts of .ci/run side by side, runs the quick tests on other distributions, and tests the macOS packages on Macs.
 # For main, it then publishes the manual's site.
-# For a tag vVERSION, it then builds every package and attaches the files to a GitHub release.
+# For a tag vVERSION, it then builds every package and publishes the release. docs/releasing.md has the settings.
 name: CI
 
 on:
@@ -27,40 +27,36 @@ jobs:
     steps:
       - name: Install what the actions need
         run: apt-get update && apt-get install -y --no-install-recommends bzip2 ca-certificates curl git
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0  # The upgrade test builds the previous release from the history.
           persist-credentials: false
       - name: Trust the checkout, which belongs to the runner's user
         run: git config --system --add safe.directory '*'
       # Debian's toolchains are too old; see test/toolchains/README.md. Its gcc stays, because it builds the released packages.
-      - uses: actions/setup-python@v5
-        with:
-          python-version-file: .python-version
-      - uses: actions/setup-java@v4
-        with:
-          distribution: temurin
-          java-version: "25"
-      - uses: actions/setup-go@v5
-        with:
-          go-version: "1.27"
-          cache: false
-      - uses: actions/setup-node@v4
-        with:
-          node-version: "26"
-      - uses: dtolnay/rust-toolchain@v1
-        with:
-          toolchain: "1.100"
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      # The builds of actions/setup-python need a newer glibc. Only the named commands go on PATH, so Debian's OpenSSL and Kerberos stay.
+      - name: Install Python, Java, Maven and Node.js
+        run: |
+          micromamba create -y -q -p /opt/toolchains --override-channels -c conda-forge "python=$(cat .python-version)" pip openjdk=25 maven nodejs=26
+          for name in python3 "python$(cat .python-version)" mvn node npm npx; do ln -s "/opt/toolchains/bin/$name" /usr/local/bin/; done
+          ln -s /opt/toolchains/lib/jvm/bin/* /usr/local/bin/
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.27"
+          cache: false
+      - uses: dtolnay/rust-toolchain@v1
+        with:
+          toolchain: "1.100"
       - run: .ci/run ${{ matrix.part }}
         env:
           DOHLE_CI_BASE: ${{ github.event.pull_request.base.sha }}
       - name: Keep the logs of a failed run
         if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: test-logs-${{ matrix.part }}
           path: build/logs
@@ -77,7 +73,7 @@ jobs:
       options: --privileged --init
     steps:
       # The images have no git, so this unpacks a source archive.
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Install the packages that ./dev names
@@ -86,7 +82,7 @@ jobs:
       - run: ./dev test
       - name: Keep the logs of a failed run
         if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: distribution-logs-${{ strategy.job-index }}
           path: build/logs
@@ -95,16 +91,16 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - name: Build the program, which writes the protocol reference
         run: ./dev build
       - run: tools/doc_site.py --source-url "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_SHA"
-      - uses: actions/upload-pages-artifact@v3
+      - uses: actions/upload-pages-artifact@v4
         with:
           path: build/site
 
@@ -131,13 +127,13 @@ jobs:
     steps:
       - name: Install git and the JDK
         run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git default-jdk-headless maven
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Trust the checkout, which belongs to the runner's user
         run: git config --system --add safe.directory '*'
       - run: ./dev package macos
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: macos
           path: build/package/macos
@@ -154,24 +150,24 @@ jobs:
     env:
       PACKAGES: ${{ github.workspace }}/build/package/macos
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: macos
           path: build/package/macos
-      - uses: actions/setup-python@v5
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.14"
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with:
           node-version: "26"
-      - uses: actions/setup-java@v4
+      - uses: actions/setup-java@v5
         with:
           distribution: temurin
           java-version: "25"
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v6
         with:
           go-version: "1.27"
           cache: false
@@ -216,19 +212,51 @@ jobs:
         working-directory: examples/pytest
         run: pip install -r requirements.txt "$PACKAGES"/dohle-*_"$(uname -m)".whl && pytest
 
-  package:
+  # Asks the site for its container registry, unless the variable REGISTRY names it.
+  registry:
     if: github.ref_type == 'tag'
-    needs: [test, macos]
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
-    # Built on Debian 12, the bundled program runs on glibc 2.34.
-    container: debian:12
+    timeout-minutes: 10
+    outputs:
+      host: ${{ steps.find.outputs.host }}
     steps:
-      - name: Install git, the JDK and the cross compiler
+      - id: find
+        env:
+          GH_TOKEN: ${{ github.token }}
+          REGISTRY: ${{ vars.REGISTRY }}
+        run: |
+          url=${REGISTRY:-$(gh api "$GITHUB_API_URL/packages/container-registry-url" --jq .url)} || url=
+          [ -n "$url" ] || { echo "::error::Set the variable REGISTRY to the host of this site's container registry, and run this job again."; exit 1; }
+          host=${url#*://}
+          echo "host=${host%%/*}" >> "$GITHUB_OUTPUT"
+
+  package:
+    # It waits for the Macs, but also runs if they fail.
+    if: ${{ !cancelled() && needs.test.result == 'success' && needs.registry.result == 'success' }}
+    needs: [test, registry, macos]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 300
+    permissions:
+      contents: read
+      id-token: write
+      attestations: write
+    container:
+      # Built on Debian 12, the bundled program runs on glibc 2.34.
+      image: debian:12
+      options: --privileged --init
+    env:
+      REGISTRY: ${{ needs.registry.outputs.host }}
+    steps:
+      - name: Install Debian's updates and the tools
         run: |
           apt-get update
-          apt-get install -y --no-install-recommends ca-certificates git default-jdk-headless maven g++-aarch64-linux-gnu qemu-user
-      - uses: actions/checkout@v4
+          apt-get upgrade -y
+          apt-get install -y --no-install-recommends ca-certificates git default-jdk-headless maven g++-aarch64-linux-gnu qemu-user qemu-user-static buildah skopeo
+      - name: Let the kernel run arm64 programs
+        run: |
+          mountpoint -q /proc/sys/fs/binfmt_misc || mount -t binfmt_misc binfmt_misc /proc/sys/fs/binfmt_misc
+          [ -e /proc/sys/fs/binfmt_misc/qemu-aarch64 ] || cat /usr/lib/binfmt.d/qemu-aarch64.conf > /proc/sys/fs/binfmt_misc/register
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Trust the checkout, which belongs to the runner's user
@@ -237,33 +265,71 @@ jobs:
         run: |
           version=$(sed -n 's/^#define DOHLE_VERSION  *"\(.*\)".*/\1/p' src/cli/version.h)
           [ "$GITHUB_REF_NAME" = "v$version" ] || { echo "the tag is $GITHUB_REF_NAME, but src/cli/version.h has $version"; exit 1; }
-      - run: ./dev package release
-      - uses: actions/upload-artifact@v4
+      - name: Build the release
+        env:
+          MACOS: ${{ needs.macos.result }}
+          MAINTAINER: ${{ vars.MAINTAINER }}
+        run: |
+          systems=all
+          [ "$MACOS" = success ] || { systems=glibc,musl; echo "::warning::The release has no macOS packages, because their tests did not pass."; }
+          ./dev package release --system "$systems" --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" --registry "$REGISTRY" --maintainer "$MAINTAINER"
+      - name: List what gets provenance
+        run: |
+          skopeo inspect --raw "oci-archive:build/package/release/dohle-${GITHUB_REF_NAME#v}-image.tar" > image-index
+          sha256sum image-index | cat build/package/release/SHA256SUMS - > subjects
+      # GitHub keeps provenance for private repositories only in its enterprise plan.
+      - if: ${{ !github.event.repository.private }}
+        uses: actions/attest@v4
+        with:
+          subject-checksums: subjects
+      - uses: actions/upload-artifact@v7
         with:
           name: release
           path: build/package/release
           if-no-files-found: error
+          compression-level: 0
 
+  # If it fails, run only this job again. A new build has other bytes, which cannot join those that are already published.
   publish:
-    needs: package
+    if: ${{ !cancelled() && needs.package.result == 'success' }}
+    needs: [registry, package]
     runs-on: ubuntu-24.04
-    timeout-minutes: 15
+    timeout-minutes: 120
+    concurrency: publish
     permissions:
       contents: write
+      packages: write
+      id-token: write  # For trusted publishing on PyPI and npm.
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: release
           path: release
-      - name: Verify the checksums
-        working-directory: release
-        run: sha256sum --check SHA256SUMS
-      - name: Create the release, with the newest section of the changelog
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
+      - uses: actions/setup-node@v7
+        with:
+          node-version: "26"
+      - name: Publish
         env:
           GH_TOKEN: ${{ github.token }}
+          REGISTRY: ${{ needs.registry.outputs.host }}
+          REGISTRY_USERNAME: ${{ github.actor }}
+          REGISTRY_PASSWORD: ${{ github.token }}
+          PYPI: ${{ vars.PYPI }}
+          NPM: ${{ vars.NPM }}
+          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+          MAVEN_CENTRAL: ${{ vars.MAVEN_CENTRAL }}
+          MAVEN_USERNAME: ${{ secrets.MAVEN_USERNAME }}
+          MAVEN_PASSWORD: ${{ secrets.MAVEN_PASSWORD }}
+          MAVEN_GPG_KEY: ${{ secrets.MAVEN_GPG_KEY }}
+          MAVEN_GPG_PASSPHRASE: ${{ secrets.MAVEN_GPG_PASSPHRASE }}
+          GO_SSH_KEY: ${{ secrets.GO_SSH_KEY }}
         run: |
-          awk '/^## / { sections++; next } sections == 1' CHANGELOG.md > notes.md
-          gh release create "$GITHUB_REF_NAME" --verify-tag --title "Dohle ${GITHUB_REF_NAME#v}" --notes-file notes.md release/*
+          ./dev publish release --files "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" --image "$REGISTRY" --chart "$REGISTRY" \
+            --pypi "$PYPI" --npm "$NPM" --maven-central "$MAVEN_CENTRAL" \
+            --go "${GO_SSH_KEY:+git@${GITHUB_SERVER_URL#*://}:$GITHUB_REPOSITORY-go.git}"
