@@ -44,7 +44,8 @@ MAKEFLAGS += --no-builtin-rules
 # $(call known,COMPILER,LANGUAGE,FLAG): the flag, if the compiler has it.
 known    = $(shell $(1) -Werror $(3) -E -x $(2) /dev/null >/dev/null 2>&1 && echo $(3))
 # C23 and C++23. Debian 12's compilers, which build the released packages, know them only by their draft names.
-CSTD    := $(or $(call known,$(CC),c,-std=gnu23),-std=gnu2x)
+c_standard = $(or $(call known,$(1),c,-std=gnu23),-std=gnu2x)
+CSTD    := $(call c_standard,$(CC))
 CXXSTD  := $(or $(call known,$(ADAPTER_CXX),c++,-std=c++23),-std=c++2b)
 # From gcc 15 on, an initializer leaves padding and the rest of a union unset, unless this flag is given.
 ZEROING := $(call known,$(CC),c,-fzero-init-padding-bits=all)
@@ -191,12 +192,12 @@ $(B)/compile_commands.json: Makefile $(sort $(dir $(C_FILES)))
 # schemac reads schema/ and writes $(B)/gen/*.h (one per message) and $(B)/gen/*.c (tables).
 $(B)/schemac: $(wildcard tools/schemac*.c tools/schemac*.h) tools/output.c tools/output.h
 	@mkdir -p $(@D)
-	$(call step,CC)$(HOSTCC) $(CSTD) $(WARN) -g1 -D_GNU_SOURCE -Itools -Isrc $(filter %.c,$^) -o $@ $(HOST_JSON)
+	$(call step,CC)$(HOSTCC) $(call c_standard,$(HOSTCC)) $(WARN) -g1 -D_GNU_SOURCE -Itools -Isrc $(filter %.c,$^) -o $@ $(HOST_JSON)
 
 TABLE_TOOLS = $(B)/metricc $(B)/configc $(B)/problemc $(B)/apic
 $(TABLE_TOOLS): $(B)/%: tools/%.c tools/output.c tools/output.h
 	@mkdir -p $(@D)
-	$(call step,CC)$(HOSTCC) $(CSTD) $(WARN) -g1 -D_GNU_SOURCE $(filter %.c,$^) -o $@ $(HOST_JSON)
+	$(call step,CC)$(HOSTCC) $(call c_standard,$(HOSTCC)) $(WARN) -g1 -D_GNU_SOURCE $(filter %.c,$^) -o $@ $(HOST_JSON)
 
 # The stamp is a piece of makefile that names the generated sources: make reads it, and makes it
 # first if it is old. A generated file that would not change is not touched.

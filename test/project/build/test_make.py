@@ -55,6 +55,13 @@ def test_a_missing_library_is_named(libraries):
     assert done.returncode != 0 and "re2" in done.stderr and "Run ./dev build" in done.stderr
 
 
+def test_the_generators_get_a_standard_that_their_own_compiler_knows(tmp_path):
+    """Debian 12's gcc builds them beside Zig, which knows the final name of C23."""
+    (tmp_path / "old").write_text('case "$*" in *gnu23*) exit 1 ;; esac')
+    done = make("-n", f"B={tmp_path}", "CC=true", f"HOSTCC=sh {tmp_path}/old", f"{tmp_path}/schemac", f"{tmp_path}/apic")
+    assert done.stdout.count("/old -std=gnu2x ") == 2, done.stdout + done.stderr
+
+
 def test_a_path_with_a_space(tmp_path):
     tree = tmp_path / "My Projects/dohle"
     tree.mkdir(parents=True)
