@@ -19,7 +19,7 @@ INPUTS = {
                                            "src/cli/testing/", "src/cli/version.h", "tools/link-flags"),
     "test/project/package/run-interop": ("packaging/", "examples/", "Makefile", "docs/install.md", "docs/container.md",
                                          "test/lib/debian_root.py", "tools/link-flags"),
-    "test/project/publish/run-interop": ("packaging/", ".github/", "dev", "CHANGELOG.md"),
+    "test/project/publish/run-interop": ("packaging/", ".github/", "dev", "CHANGELOG.md", "docs/reference/publishing.md"),
     "test/project/site/run-interop": ("docs/", "examples/", "README.md", "CHANGELOG.md", "SECURITY.md", "tools/doc_site.py", "tools/site/", "bench/figures.md",
                                       "src/cli/wire/", "src/text/", "schema/messages/", "web/wire.css", "web/wire.js"),
     "test/sim/clang/run-interop": ("sim/", "src/io/sim/", "Makefile", "test/sim/run-interop"),

@@ -75,7 +75,7 @@ def is_newest(version: str, published: Iterable[str]) -> bool:
 def attempt(*command: str | Path, env: Mapping[str, str] | None = None, cwd: Path | None = None, text: str = "") -> subprocess.CompletedProcess[str]:
     """Runs a tool with more variables and with `text` as its input. Raises Failure only if it is missing or hangs."""
     if not shutil.which(command[0]):
-        raise Failure(f"{command[0]} is not installed; docs/releasing.md lists the tools")
+        raise Failure(f"{command[0]} is not installed; docs/reference/publishing.md lists the tools")
     try:
         return subprocess.run(command, env=os.environ | dict(env or {}), cwd=cwd, input=text, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
     except subprocess.TimeoutExpired:

@@ -2,7 +2,7 @@
 """Upload a release that `./dev package release --repository URL` has built.
 
 A channel without a destination is skipped. Nothing that is already published is replaced, so the command can be repeated.
-docs/releasing.md has the logins and the tools of each channel.
+docs/reference/publishing.md has the logins and the tools of each channel.
 """
 import argparse
 import functools

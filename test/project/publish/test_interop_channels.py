@@ -1,6 +1,7 @@
 """Each channel with its real tool, against registries on loopback."""
 import hashlib
 import json
+import re
 import subprocess
 import urllib.request
 
@@ -73,6 +74,15 @@ def test_the_workflow_publishes_with_the_sites_token_alone_and_then_with_each_se
 
     assert channels() == {"image", "chart", "files"}
     assert channels(PYPI=out.destinations["pypi"], NPM="default", npm_config_registry=out.destinations["npm"]) == {"pypi", "npm"}
+
+
+def test_the_manuals_command(tmp_path, out):
+    [command] = re.findall(r"\./dev publish (build/.*)", (ROOT / "docs/reference/publishing.md").read_text())
+    release = build(tmp_path, "helm", registry=out.host)
+    arguments = command.replace("build/package/release", str(release)).replace("REGISTRY", out.host).replace("/srv", str(tmp_path)).split()
+    assert "this was a dry run" in publish(*arguments, env=out.env)
+    arguments.remove("--dry-run")
+    assert {channel for channel, _ in uploads(publish(*arguments, env=out.env))} == {"image", "chart", "files"}
 
 
 def test_the_workflow_asks_the_site_for_its_registry(tmp_path, out):
