@@ -22,7 +22,8 @@ def plan(release: Release, destination: str, work: Path) -> Plan:
 
     def view(selector: str, field: str) -> Any:
         done = attempt("npm", "view", "--json", *options, selector, field, env=env, cwd=work)
-        return None if done.returncode != 0 and "E404" in done.stdout else parse_json(output_of(done) or "null", "npm")
+        value = None if done.returncode != 0 and "E404" in done.stdout else parse_json(output_of(done) or "null", "npm")
+        return next(iter(value), None) if isinstance(value, list) else value  # From version 12 on, npm prints a list.
 
     built = f"sha512-{base64.b64encode(bytes.fromhex(file_digest(package, 'sha512'))).decode()}"
     tag = "latest" if is_newest(release.version, [view(name, "dist-tags.latest") or ""]) else f"release-{release.version.rpartition('.')[0]}"

@@ -89,6 +89,8 @@ def make_plans(release: Release, destinations: dict[str, str], work: Path) -> di
             plans[option] = plan(release, destination, work / option)
         except (Failure, OSError) as failure:
             say(f"{option}: {failure}", "error")
+        except (LookupError, TypeError, ValueError) as error:
+            say(f"{option}: {destination} sent an unexpected response ({error!r}); check the destination", "error")
     return plans
 
 

@@ -18,6 +18,7 @@ from small_release import CLEAN
 
 PREFIX = ROOT / "build/registries"
 CONDA_FORGE, PYPISERVER, VERDACCIO = ("kubernetes-helm", "gh", "actionlint"), "pypiserver[passlib]==2.4.3", "verdaccio@6.10.4"
+LATEST_NPM = "npm@12.2.3"
 USER, PASSWORD = sites.USER, sites.PASSWORD
 
 
@@ -31,7 +32,7 @@ def install():
     need("skopeo", "node", "java")
     if not shutil.which("micromamba"):
         raise Skip("needs micromamba")
-    stamp, wanted = PREFIX / "installed", " ".join((*CONDA_FORGE, PYPISERVER, VERDACCIO))
+    stamp, wanted = PREFIX / "installed", " ".join((*CONDA_FORGE, PYPISERVER, VERDACCIO, LATEST_NPM))
     with build_lock("registries"), tempfile.TemporaryDirectory() as downloads:
         if stamp.exists() and stamp.read_text() == wanted:
             return
@@ -41,7 +42,7 @@ def install():
         run("dpkg-deb", "--extract", *Path(downloads).glob("*.deb"), PREFIX)
         run(sys.executable, "-m", "venv", PREFIX / "python")
         run(PREFIX / "python/bin/pip", "install", "-q", "--no-compile", PYPISERVER)
-        run("npm", "install", "--ignore-scripts", "--prefix", PREFIX / "node", VERDACCIO)
+        run("npm", "install", "--ignore-scripts", "--prefix", PREFIX / "node", VERDACCIO, LATEST_NPM)
         stamp.write_text(wanted)
 
 

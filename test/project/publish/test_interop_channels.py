@@ -57,6 +57,13 @@ def test_an_older_version_takes_no_tag_from_a_newer_one(tmp_path, out):
     assert [release["make_latest"] for release in out.github.releases] == ["true", "true", "false"]
 
 
+def test_the_latest_npm(tmp_path, out):
+    env = out.env | {"PATH": f"{registries.PREFIX}/node/node_modules/.bin:{out.env['PATH']}"}
+    for version in ("0.9.0", "0.10.0"):
+        release = build(tmp_path, "npm", version)
+        assert uploads(publish(release, *out.options("npm"), env=env)) and not uploads(publish(release, *out.options("npm"), env=env))
+
+
 def test_a_refused_login_is_not_taken_for_an_absent_version(tmp_path, out):
     wrong = out.env | dict.fromkeys(("TWINE_PASSWORD", "NPM_TOKEN", "GH_TOKEN"), "wrong") | {"REGISTRY_PASSWORD": ""}
     output = publish(build(tmp_path, "wheel,npm,helm", registry=out.host), *out.options("image", "chart", "pypi", "npm", "files"), env=wrong, code=1)
