@@ -22,8 +22,8 @@ jobs:
     timeout-minutes: 180
     container:
       image: debian:12
-      # The tests mount file systems, create network namespaces and kill servers whose parents have ended.
-      options: --privileged --init
+      # The tests mount file systems, create network namespaces, kill servers whose parents have ended, and keep logs in /dev/shm.
+      options: --privileged --init --shm-size=4g
     steps:
       - name: Install what the actions need
         run: apt-get update && apt-get install -y --no-install-recommends bzip2 ca-certificates curl git
@@ -33,6 +33,8 @@ jobs:
           persist-credentials: false
       - name: Trust the checkout, which belongs to the runner's user
         run: git config --system --add safe.directory '*'
+      - name: Create loop devices, because the container does not see new ones
+        run: for n in $(seq 0 63); do [ -e "/dev/loop$n" ] || mknod "/dev/loop$n" b 7 "$n"; done
       # Debian's toolchains are too old; see test/toolchains/README.md. Its gcc stays, because it builds the released packages.
       - uses: mamba-org/setup-micromamba@v3
         with:
@@ -70,7 +72,7 @@ jobs:
     timeout-minutes: 60
     container:
       image: ${{ matrix.image }}
-      options: --privileged --init
+      options: --privileged --init --shm-size=4g
     steps:
       # The images have no git, so this unpacks a source archive.
       - uses: actions/checkout@v7
@@ -322,7 +324,6 @@ jobs:
           REGISTRY_PASSWORD: ${{ github.token }}
           PYPI: ${{ vars.PYPI }}
           NPM: ${{ vars.NPM }}
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
           MAVEN_CENTRAL: ${{ vars.MAVEN_CENTRAL }}
           MAVEN_USERNAME: ${{ secrets.MAVEN_USERNAME }}
           MAVEN_PASSWORD: ${{ secrets.MAVEN_PASSWORD }}
