@@ -71,10 +71,10 @@ def check(path: Path) -> int:
             offers = archive.offers(library.name) if library.purl.endswith(f"distro={DEBIAN_12}") else []
             if not offers:
                 unchecked.append(f"{library.name} {library.version}")
-            for offer in offers:
-                if is_newer(offer.version, library.version):
-                    print(f"{library.name} {library.version}: Debian has {'the security update' if offer.from_security_suite else 'the update'} {offer.version}")
-                    status = SECURITY_UPDATE if offer.from_security_suite else status
+            if newer := [offer for offer in offers if is_newer(offer.version, library.version)]:
+                offer = max(newer, key=lambda offer: offer.from_security_suite)
+                print(f"{library.name} {library.version}: Debian has {'the security update' if offer.from_security_suite else 'the update'} {offer.version}")
+                status = SECURITY_UPDATE if offer.from_security_suite else status
     if unchecked:
         print(f"Not checked, because they are not from Debian 12: {', '.join(unchecked)}")
     print("To include the updates, upgrade this machine's packages, run packaging/cross/download.py pin, remove build/package, and build a new release."
