@@ -75,6 +75,8 @@ def check(path: Path) -> int:
                 offer = max(newer, key=lambda offer: offer.from_security_suite)
                 print(f"{library.name} {library.version}: Debian has {'the security update' if offer.from_security_suite else 'the update'} {offer.version}")
                 status = SECURITY_UPDATE if offer.from_security_suite else status
+    if len(unchecked) == len(listed):
+        sys.exit(f"package: {path} has no library from Debian 12, so nothing was checked")
     if unchecked:
         print(f"Not checked, because they are not from Debian 12: {', '.join(unchecked)}")
     print("To include the updates, upgrade this machine's packages, run packaging/cross/download.py pin, remove build/package, and build a new release."

@@ -72,10 +72,15 @@ def is_newest(version: str, published: Iterable[str]) -> bool:
     return all(numbers(other) <= numbers(version) for other in published if re.fullmatch(r"v?\d+\.\d+\.\d+", other))
 
 
+def require(*tools: str | Path) -> None:
+    for tool in tools:
+        if not shutil.which(tool):
+            raise Failure(f"{tool} is not installed; docs/reference/publishing.md says how to get it")
+
+
 def attempt(*command: str | Path, env: Mapping[str, str] | None = None, cwd: Path | None = None, text: str = "") -> subprocess.CompletedProcess[str]:
     """Runs a tool with more variables and with `text` as its input. Raises Failure only if it is missing or hangs."""
-    if not shutil.which(command[0]):
-        raise Failure(f"{command[0]} is not installed; docs/reference/publishing.md lists the tools")
+    require(command[0])
     try:
         return subprocess.run(command, env=os.environ | dict(env or {}), cwd=cwd, input=text, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
     except subprocess.TimeoutExpired:

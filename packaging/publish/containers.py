@@ -15,8 +15,6 @@ class Registry:
     """Logs in if REGISTRY_PASSWORD is set. Otherwise, the tools use their own logins."""
 
     def __init__(self, host: str, work: Path) -> None:
-        if not re.fullmatch(r"[a-z0-9][a-z0-9.-]*(:\d+)?", host):
-            raise Failure(f"a registry is HOST or HOST:PORT, not {host!r}")
         self.host = host
         self.tls = host.partition(":")[0] not in ("localhost", "127.0.0.1")  # As in Docker.
         self.verify = f"tls-verify={str(self.tls).lower()}"

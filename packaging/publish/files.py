@@ -7,7 +7,9 @@ import shutil
 from pathlib import Path
 from typing import Any
 
-from channel import Failure, Item, Plan, Release, State, compare, file_digest, is_newest, run
+from channel import Item, Plan, Release, State, compare, file_digest, is_newest, run
+
+REPOSITORY = r"https://([^/@]+)/([^/]+/[^/]+?)(?:\.git)?"
 
 
 def copy_new(source: Path, target: Path) -> None:
@@ -57,8 +59,5 @@ def plan_github(release: Release, host: str, repository: str, notes: str, work: 
 
 
 def plan(release: Release, destination: str, work: Path, notes: str) -> Plan:
-    if "://" not in destination:
-        return plan_folder(release, Path(destination))
-    if parts := re.fullmatch(r"https://([^/@]+)/([^/]+/[^/]+?)(?:\.git)?/?", destination):
-        return plan_github(release, parts[1], parts[2], notes, work)
-    raise Failure(f"--files takes a folder or https://HOST/OWNER/NAME, not {destination!r}")
+    parts = re.fullmatch(REPOSITORY, destination)
+    return plan_github(release, parts[1], parts[2], notes, work) if parts else plan_folder(release, Path(destination))

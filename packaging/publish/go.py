@@ -1,11 +1,12 @@
 """The Go module, as a tag of a git repository. That is a repository of its own, because the module contains the programs."""
 import os
+import re
 import shlex
 import tarfile
 from email.utils import parseaddr
 from pathlib import Path
 
-from channel import Item, Plan, Release, compare, is_newest, run
+from channel import Failure, Item, Plan, Release, compare, is_newest, run
 
 
 def plan(release: Release, destination: str, work: Path) -> Plan:
@@ -31,6 +32,11 @@ def plan(release: Release, destination: str, work: Path) -> Plan:
     git("add", "--force", ".")
     tree, tag, main = git("write-tree"), f"refs/tags/v{release.version}", "refs/heads/main"
     refs = [line.split()[1] for line in git("ls-remote", "--refs", "--", remote).splitlines()]
+    # The upload replaces all files of main, so the repository may hold only an earlier version, or what a site puts into a new one.
+    for branch in [main] if main in refs else [ref for ref in refs if ref.startswith("refs/heads/")]:
+        files = git("ls-tree", "--name-only", fetched(branch)).splitlines()
+        if "dohle.go" not in files and not all(re.match(r"README|LICENSE|\.git", file) for file in files):
+            raise Failure(f"{destination} holds other code; give --go an empty repository for {release.names.go_module}")
     published = git("rev-parse", f"{fetched(tag)}^{{tree}}") if tag in refs else None
 
     def upload() -> None:

@@ -1,6 +1,5 @@
 """The JUnit extension, in a Maven repository or on Maven Central."""
 import functools
-import hashlib
 import os
 import secrets
 import shutil
@@ -39,9 +38,10 @@ def plan_repository(release: Release, destination: str, work: Path) -> Plan:
     folder = f"{url}/{release.names.maven_group.replace('.', '/')}/{ARTIFACT}/{release.version}"
 
     def state(suffix: str) -> State:
-        name = artifact(release, suffix).name
-        published = fetch(f"{folder}/{name}", authorization("Basic", "MAVEN_USERNAME", "MAVEN_PASSWORD"))
-        return compare(None if published is None else hashlib.sha256(published).hexdigest(), release.sha256[name])
+        built = artifact(release, suffix).read_bytes()
+        published = fetch(f"{folder}/{artifact(release, suffix).name}", authorization("Basic", "MAVEN_USERNAME", "MAVEN_PASSWORD"))
+        # In a folder, an interrupted upload leaves the start of the file.
+        return State.ABSENT if published is not None and published != built and built.startswith(published) else compare(published, built)
 
     def item(suffix: str, packaging: str, **more: str) -> Item:
         return Item(artifact(release, suffix).name, state(suffix), lambda: mvn(
@@ -84,8 +84,6 @@ def upload_to_central(release: Release, api: str, headers: dict[str, str], work:
 
 
 def plan_central(release: Release, portal: str, work: Path) -> Plan:
-    if not portal.startswith(("http://", "https://")):
-        raise Failure(f"--maven-central takes the URL of the Central Portal, not {portal!r}")
     if missing := [name for name in ("MAVEN_USERNAME", "MAVEN_PASSWORD", "MAVEN_GPG_KEY") if not os.environ.get(name)]:
         raise Failure(f"set {' and '.join(missing)}, as docs/releasing.md describes")
     api, headers = f"{portal.rstrip('/')}/api/v1/publisher", authorization("Bearer", "MAVEN_USERNAME", "MAVEN_PASSWORD")

@@ -23,6 +23,10 @@ def install_line(release: Release, option: str, destination: str) -> str | None:
     return None
 
 
+def install_lines(release: Release, destinations: dict[str, str]) -> list[str]:
+    return [line for option, destination in destinations.items() if (line := install_line(release, option, destination))]
+
+
 def release_notes(release: Release, destinations: dict[str, str]) -> str:
-    lines = "".join(f"{line}\n" for option, destination in destinations.items() if (line := install_line(release, option, destination)))
+    lines = "".join(f"{line}\n" for line in install_lines(release, destinations))
     return (f"```sh\n{lines}```\n\n" if lines else "") + release.names.notes

@@ -2,21 +2,18 @@
 import base64
 import functools
 import os
-import re
 from pathlib import Path
 from typing import Any
 
-from channel import Failure, Item, Plan, Release, attempt, compare, file_digest, is_newest, output_of, parse_json, run
+from channel import Item, Plan, Release, attempt, compare, file_digest, is_newest, output_of, parse_json, run
 
 
 def plan(release: Release, destination: str, work: Path) -> Plan:
-    if not re.fullmatch(r"default|https?://.+", destination):
-        raise Failure(f"--npm takes a registry's URL, or default, not {destination!r}")
     name, package = release.names.npm, release.file(f"dohle-{release.version}.tgz")
     url = (run("npm", "config", "get", "registry", cwd=work).strip() if destination == "default" else destination).rstrip("/") + "/"
     for_scope = f"--{name.partition('/')[0]}:registry={url}"
     # A cached response would hide an upload of the last minutes.
-    options = [f"--registry={url}", for_scope, f"--cache={work}/cache", "--fetch-retries=1", "--fetch-retry-mintimeout=1000"]
+    options = [f"--registry={url}", for_scope, f"--cache={work}/cache", "--loglevel=error", "--logs-max=0", "--fetch-retries=1", "--fetch-retry-mintimeout=1000"]
     token = os.environ.get("NPM_TOKEN")
     env = {f"npm_config_{url.partition(':')[2]}:_authToken": token} if token else {}
 

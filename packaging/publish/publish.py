@@ -8,6 +8,7 @@ import argparse
 import functools
 import os
 import re
+import signal
 import sys
 import tempfile
 from collections.abc import Callable
@@ -22,29 +23,44 @@ import go  # noqa: E402
 import maven  # noqa: E402
 import npm  # noqa: E402
 import pypi  # noqa: E402
-from channel import Failure, Plan, Release, State, file_digest  # noqa: E402
+from channel import Failure, Plan, Release, State, file_digest, require  # noqa: E402
 from names import read_names  # noqa: E402
-from notes import release_notes  # noqa: E402
+from notes import install_lines, release_notes  # noqa: E402
 
 BUILD = "./dev package release --repository https://HOST/OWNER/NAME"
 
 
+class Form(NamedTuple):
+    name: str
+    pattern: str
+
+
+REGISTRY = Form("HOST[:PORT]", r"[a-z0-9][a-z0-9.-]*(:\d+)?")
+FOLDER = r"(?![^/]*\w[.:]).+"  # Not a URL that lacks its scheme.
+PUBLIC_OR_URL = Form("URL|default", r"default|https?://.+")
+
+
 class Channel(NamedTuple):
-    destination: str
+    form: Form
     help: str
     plan: Callable[..., Plan]
+    tools: tuple[str, ...]  # Those that the plan does not run.
+    login: str
 
 
 # By their options. The image precedes the chart that names it. The files are last, because their notes have the others' install lines.
 CHANNELS = {
-    "image": Channel("REGISTRY", "the image, to a container registry's HOST[:PORT]", containers.plan_image),
-    "chart": Channel("REGISTRY", "the Helm chart, to a container registry", containers.plan_chart),
-    "pypi": Channel("URL", "the wheels, to an index's URL for uploads; `default` is PyPI", pypi.plan),
-    "npm": Channel("URL", "the Node.js package; `default` is npm's configured registry", npm.plan),
-    "maven": Channel("URL", "the JUnit extension, to a Maven repository or a folder", maven.plan_repository),
-    "maven-central": Channel("URL", "the JUnit extension, signed, to the Central Portal", maven.plan_central),
-    "go": Channel("URL", "the Go module, to a git repository", go.plan),
-    "files": Channel("URL", "all files, to a release of the GitHub repository https://HOST/OWNER/NAME, or to a folder", files.plan),
+    "image": Channel(REGISTRY, "the image, to a container registry", containers.plan_image, (), "REGISTRY_USERNAME and REGISTRY_PASSWORD"),
+    "chart": Channel(REGISTRY, "the Helm chart, to a container registry", containers.plan_chart, ("helm",), "REGISTRY_USERNAME and REGISTRY_PASSWORD"),
+    "pypi": Channel(PUBLIC_OR_URL, "the wheels, to an index's URL for uploads, or to PyPI", pypi.plan, (), "TWINE_USERNAME and TWINE_PASSWORD"),
+    "npm": Channel(PUBLIC_OR_URL, "the Node.js package, to a registry, or to the one that npm uses", npm.plan, (), "NPM_TOKEN"),
+    "maven": Channel(Form("URL|FOLDER", rf"(https?|file)://.+|{FOLDER}"), "the JUnit extension, to a Maven repository", maven.plan_repository,
+                     ("mvn",), "MAVEN_USERNAME and MAVEN_PASSWORD"),
+    "maven-central": Channel(Form("URL", r"https?://.+"), "the JUnit extension, signed, to the Central Portal", maven.plan_central,
+                             ("mvn",), "MAVEN_USERNAME and MAVEN_PASSWORD"),
+    "go": Channel(Form("URL|FOLDER", r"[^-].*"), "the Go module, to a git repository of its own", go.plan, (), "GO_SSH_KEY"),
+    "files": Channel(Form("https://HOST/OWNER/NAME|FOLDER", rf"{files.REPOSITORY}|{FOLDER}"), "all files, to a release on GitHub or to FOLDER/vVERSION",
+                     files.plan, (), "GH_TOKEN"),
 }
 
 
@@ -59,17 +75,23 @@ def say(text: str, level: str = "") -> None:
     print(prefix + text, file=sys.stderr if level == "error" else sys.stdout, flush=True)
 
 
+def report(option: str, failure: str) -> None:
+    refused = re.search(r"\b(E?40[13])\b|auth|credential|publickey", failure, re.IGNORECASE)
+    say(f"{option}: {failure}" + (f"\nTo log in, set {CHANNELS[option].login}." if refused else ""), "error")
+
+
 def open_release(folder: Path) -> Release:
     """Verifies every file. Others in the folder, such as those of an earlier build, are not part of the release."""
     sums = folder / "SHA256SUMS"
     if not sums.is_file():
-        raise Failure(f"{folder} has no SHA256SUMS; build a release with: {BUILD}")
+        below = " or ".join(str(path.parent) for path in sorted(folder.glob("v*/SHA256SUMS")))
+        raise Failure(f"{folder} has no SHA256SUMS; " + (f"name {below}" if below else f"build a release with: {BUILD}"))
     sha256 = {}
     for number, line in enumerate(sums.read_text(errors="replace").splitlines(), 1):
         if not (row := re.fullmatch(r"([0-9a-f]{64}) [ *](dohle[\w.+-]*)", line, re.ASCII)):
-            raise Failure(f"{sums}:{number}: this is not the checksum of a release's file; download or build the release again")
+            raise Failure(f"{sums}:{number}: this is not the checksum of a release's file; copy it again from the build that you publish")
         if not (folder / row[2]).is_file() or file_digest(folder / row[2]) != row[1]:
-            raise Failure(f"{folder / row[2]} is missing or differs from SHA256SUMS; download or build the release again")
+            raise Failure(f"{folder / row[2]} is missing or differs from SHA256SUMS; copy it again from the build that you publish")
         sha256[row[2]] = row[1]
     named = [name for name in sha256 if name.endswith("-release.json")]
     if len(named) != 1:
@@ -85,10 +107,12 @@ def make_plans(release: Release, destinations: dict[str, str], work: Path) -> di
         if option == "files":
             plan = functools.partial(plan, notes=without_logins(release_notes(release, destinations)))
         (work / option).mkdir()
+        say(f"{option}: the destination is {destination}")
         try:
+            require(*CHANNELS[option].tools)
             plans[option] = plan(release, destination, work / option)
         except (Failure, OSError) as failure:
-            say(f"{option}: {failure}", "error")
+            report(option, str(failure))
         except (LookupError, TypeError, ValueError) as error:
             say(f"{option}: {destination} sent an unexpected response ({error!r}); check the destination", "error")
     return plans
@@ -105,7 +129,7 @@ def carry_out(option: str, plan: Plan, dry_run: bool) -> bool:
             try:
                 item.upload()
             except (Failure, OSError) as failure:
-                say(f"{option}: could not publish {item.name}: {failure}", "error")
+                report(option, f"could not publish {item.name}: {failure}")
                 return False
             say(f"{option}: published {item.name}")
     return True
@@ -123,7 +147,10 @@ def publish(release: Release, destinations: dict[str, str], dry_run: bool, work:
     done = [option for option, plan in plans.items() if carry_out(option, plan, dry_run)]
     if failed := [option for option in destinations if option not in done]:
         raise Failure(f"not complete: {', '.join(failed)}. Correct the errors above, and run the same command again with the same files")
-    say(f"{release.version} can be published; this was a dry run" if dry_run else f"{release.version} is published")
+    if dry_run:
+        say(f"this was a dry run. No destination has another build of {release.version}. The permission to upload was not checked")
+    else:
+        say("\n".join([f"{release.version} is published", *install_lines(release, destinations)]))
 
 
 def main() -> int:
@@ -131,11 +158,16 @@ def main() -> int:
     parser.add_argument("folder", type=Path, help="the release, such as build/package/release")
     parser.add_argument("--dry-run", action="store_true", help="compare with the destinations, and upload nothing")
     for option, channel in CHANNELS.items():
-        parser.add_argument(f"--{option}", dest=option, metavar=channel.destination, help=channel.help)
+        parser.add_argument(f"--{option}", dest=option, metavar=channel.form.name, help=channel.help)
     arguments = vars(parser.parse_args())
-    destinations = {option: arguments[option].strip() for option in CHANNELS if (arguments[option] or "").strip()}
+    destinations = {option: re.sub(r"(?<=\w)/$", "", arguments[option].strip()) for option in CHANNELS if (arguments[option] or "").strip()}
     if not destinations:
         parser.error("name at least one destination")
+    for option, destination in destinations.items():
+        if not re.fullmatch(CHANNELS[option].form.pattern, destination):
+            hint = "; start a folder's name with ./" if "FOLDER" in CHANNELS[option].form.name and "://" not in destination else ""
+            parser.error(f"--{option} takes {CHANNELS[option].form.name}, not {without_logins(destination)!r}{hint}")
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # The temporary directory, which has logins, must be removed.
     try:
         release = open_release(arguments["folder"].resolve())
         if skipped := [option for option in CHANNELS if option not in destinations]:
@@ -144,6 +176,9 @@ def main() -> int:
             publish(release, destinations, arguments["dry_run"], Path(work))
     except Failure as failure:
         say(str(failure), "error")
+        return 1
+    except KeyboardInterrupt:
+        say("interrupted; to continue, run the same command again", "error")
         return 1
     return 0
 

@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 from urllib.parse import urldefrag, urljoin, urlsplit
 
-from channel import Failure, Item, Plan, Release, authorization, compare, fetch, run
+from channel import Item, Plan, Release, authorization, compare, fetch, run
 
 HERE = Path(__file__).resolve().parent
 VENV = HERE.parents[1] / "build/publish-venv"
@@ -39,15 +39,13 @@ def published_sha256(index: str, headers: dict[str, str], name: str, page: str) 
 
 
 def plan(release: Release, destination: str, work: Path) -> Plan:
-    if not re.fullmatch(r"default|https?://.+", destination):
-        raise Failure(f"--pypi takes the URL for uploads, or default, not {destination!r}")
     install_twine()
-    url = destination
+    url = f"{destination}/"
     if destination == "default":
         url = run(VENV / "bin/python", "-c", "import twine.utils; print(twine.utils.DEFAULT_REPOSITORY)").strip()
     index = simple_index(url)
     headers = authorization("Basic", "TWINE_USERNAME", "TWINE_PASSWORD") if urlsplit(index).netloc == urlsplit(url).netloc else {}
     page = (fetch(f"{index}dohle/", headers) or b"").decode(errors="replace")
-    twine = functools.partial(run, VENV / "bin/python", "-m", "twine", "--no-color", "upload", "--non-interactive", "--disable-progress-bar", "--repository-url", url)
+    twine = functools.partial(run, VENV / "bin/twine", "--no-color", "upload", "--non-interactive", "--disable-progress-bar", "--repository-url", url)
     return [Item(name, compare(published_sha256(f"{index}dohle/", headers, name, page), sha256), functools.partial(twine, release.file(name)))
             for name, sha256 in release.sha256.items() if name.endswith(".whl")]

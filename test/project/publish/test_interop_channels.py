@@ -34,13 +34,15 @@ def test_every_channel_through_a_dry_run_an_outage_and_another_build(tmp_path, o
     out.start("pypi")
     out.github.breaks_upload_of = None
     second = publish(release, *out.options(), env=out.env)
-    assert sorted(f"publish: {channel}: would publish {name}" for channel, name in uploads(first + second)) == sorted(planned.splitlines()[1:-1])
+    assert sorted(uploads(first + second)) == sorted(uploads(planned.replace("would publish", "published")))
     [published] = out.github.releases
     assert not published["draft"] and out.github.contents == {path.name: path.read_bytes() for path in release.iterdir()}
     assert all(line in published["body"] for line in ("docker run ", "helm install ", "pip install ", "npm install ", "go get ")), published["body"]
     for asset in published["assets"]:
         asset["digest"] = None  # As on older sites.
-    assert not uploads(publish(release, *out.options(), env=out.env))
+    [jar] = out.work.glob(f"maven/**/dohle-junit-{VERSION}.jar")
+    jar.write_bytes(jar.read_bytes()[:1000])  # As after Ctrl-C.
+    assert uploads(publish(release, *out.options(), env=out.env)) == [("maven", jar.name)] and jar.read_bytes() == (release / jar.name).read_bytes()
 
     refusal = publish(build(tmp_path, ALL, text="second", registry=out.host), *out.options(), env=out.env, code=1)
     assert refusal.endswith("or leave out --image --chart --pypi --npm --maven --go --files\n") and not uploads(refusal), refusal
@@ -68,6 +70,7 @@ def test_a_refused_login_is_not_taken_for_an_absent_version(tmp_path, out):
     wrong = out.env | dict.fromkeys(("TWINE_PASSWORD", "NPM_TOKEN", "GH_TOKEN"), "wrong") | {"REGISTRY_PASSWORD": ""}
     output = publish(build(tmp_path, "wheel,npm,helm", registry=out.host), *out.options("image", "chart", "pypi", "npm", "files"), env=wrong, code=1)
     assert "not complete: image, chart, pypi, npm, files." in output and "image: could not publish" not in output, output
+    assert all(f"To log in, set {name}" in output for name in ("REGISTRY_USERNAME", "TWINE_USERNAME", "NPM_TOKEN", "GH_TOKEN")), output
 
 
 def test_the_workflow_publishes_with_the_sites_token_alone_and_then_with_each_setting(tmp_path, out):

@@ -44,4 +44,5 @@ def test_a_security_update_is_reported(tmp_path):
     assert [component["name"] for component in json.loads((tmp_path / "list.json").read_text())["components"]] == ["openssl", "uplot", "zig"]
     new = check("1:3.0.9-1")
     assert new.returncode == 0 and "Not checked, because they are not from Debian 12: uplot" in new.stdout, new
+    assert "nothing was checked" in check("unknown").stderr
     assert check("3.0.9-1", env={"PATH": "/usr/bin", "DOHLE_DEBIAN_MIRROR": f"file:{tmp_path}/none"}).returncode == 1

@@ -1,13 +1,15 @@
 """The rules of `./dev publish`, with the channels that need only folders and git, and the names of a release."""
 import json
+import shutil
 import subprocess
+import sys
 import tarfile
 import zipfile
 
 import pytest
 from debian_root import run
 from dohle import ROOT
-from small_release import REPOSITORY, VERSION, build, names, publish, snapshot, uploads, write_checksums
+from small_release import CLEAN, REPOSITORY, VERSION, build, names, publish, snapshot, uploads, write_checksums
 
 
 @pytest.fixture
@@ -69,7 +71,7 @@ def test_the_go_module_is_pushed_with_the_deploy_key(tmp_path, out):
     (ssh := tmp_path / "bin/ssh").parent.mkdir()
     ssh.write_text('#!/bin/sh\n[ "$(cat "$2") $(stat -c %a "$2")" = "secret 600" ] || exit 255\nfor last; do :; done\nexec sh -c "$last"\n')
     ssh.chmod(0o755)
-    release, env = build(tmp_path, "go"), {"PATH": f"{ssh.parent}:{run('printenv', 'PATH').strip()}"}
+    release, env = build(tmp_path, "go"), {"PATH": f"{ssh.parent}:{CLEAN['PATH']}"}
     publish(release, "--go", f"git@localhost:{out}/go", env=env | {"GO_SSH_KEY": "wrong"}, code=1)
     assert uploads(publish(release, "--go", f"git@localhost:{out}/go", env=env | {"GO_SSH_KEY": "secret"}))
 
@@ -100,13 +102,52 @@ def test_empty_destinations_are_skipped_with_a_notice(tmp_path, out):
     assert "::notice::skipped, because they have no destination: image, chart, pypi, npm, maven, maven-central\n" in output
 
 
-@pytest.mark.parametrize("option, value, message", [
-    ("image", "localhost:1", "build it with --registry"), ("chart", "oci://localhost/x", "HOST or HOST:PORT"), ("pypi", "true", "or default"),
-    ("npm", "yes", "or default"), ("maven-central", "true", "URL of the Central Portal"),
-    ("maven-central", "http://127.0.0.1:1", "set MAVEN_USERNAME and"), ("files", "ftp://user:secret@localhost/", "takes a folder")])
-def test_a_wrong_destination_is_explained(tmp_path, option, value, message):
-    output = publish(build(tmp_path, "go"), f"--{option}", value, code=1)
-    assert message in output and "secret" not in output
+@pytest.mark.parametrize("option, value", [
+    ("image", "https://localhost:1"), ("chart", "localhost/charts"), ("pypi", "true"), ("npm", "localhost:1"), ("maven", "127.0.0.1:1/repository"),
+    ("maven-central", "true"), ("files", "ftp://user:secret@localhost/"), ("files", "git.example.test/owner/dohle")])
+def test_a_malformed_destination_stops_all_uploads(tmp_path, out, option, value):
+    before = snapshot(out)
+    output = publish(build(tmp_path, "go"), "--go", out / "go", f"--{option}", value, code=2, cwd=out)
+    assert f"--{option} takes " in output and "secret" not in output and snapshot(out) == before
+
+
+def test_a_dry_run_names_what_a_channel_lacks(tmp_path):
+    for tool in ("bash", "dirname", "uname", "python3"):
+        (tmp_path / tool).symlink_to(sys.executable if tool == "python3" else shutil.which(tool))
+    release = build(tmp_path, "go")
+    output = publish(release, "--dry-run", "--image", "localhost:1/", "--chart", "localhost:1", env={"PATH": str(tmp_path)}, code=1)
+    assert "build it with --registry" in output and "helm is not installed" in output
+    (tmp_path / "mvn").symlink_to(shutil.which("true"))
+    assert "set MAVEN_USERNAME and" in publish(release, "--dry-run", "--maven-central", "http://127.0.0.1:1", env={"PATH": str(tmp_path)}, code=1)
+
+
+@pytest.mark.parametrize("branch", ["main", "master"])
+def test_the_go_module_replaces_no_other_code(tmp_path, out, branch):
+    def commit(*names):
+        run("git", "init", "-q", "-b", branch, clone := tmp_path / "clone")
+        run("sh", "-ec", 'git rm -qrf --ignore-unmatch .; touch "$@"; git add .; git -c user.name=a -c user.email=a@example.test commit -qm a', "-", *names, cwd=clone)
+        run("git", "push", "-q", out / "go", branch, cwd=clone)
+
+    commit("README.md", "Makefile")
+    release, before = build(tmp_path, "go"), snapshot(out)
+    assert "holds other code" in publish(release, "--go", out / "go", code=1) and snapshot(out) == before
+    commit("README.md", "LICENSE")
+    assert uploads(publish(release, "--go", out / "go"))
+
+
+def test_a_channel_is_added_later_from_the_published_files(tmp_path, out):
+    publish(build(tmp_path, "go"), "--files", out / "files")
+    assert f"name {out}/files/v{VERSION}\n" in publish(out / "files", "--go", out / "go", code=1)
+    assert f"| go get github.com/Example-Owner/dohle-go@v{VERSION}\n" in publish(out / f"files/v{VERSION}", "--go", out / "go")
+
+
+def test_a_stopped_run_leaves_no_key(tmp_path):
+    for folder in ("bin", "tmp"):
+        (tmp_path / folder).mkdir()
+    (git := tmp_path / "bin/git").write_text("#!/bin/sh\nkill $PPID\nexec sleep 60\n")
+    git.chmod(0o755)
+    env = {"PATH": f"{git.parent}:{CLEAN['PATH']}", "TMPDIR": str(tmp_path / "tmp"), "GO_SSH_KEY": "secret"}
+    assert "run the same command again" in publish(build(tmp_path, "go"), "--go", tmp_path, env=env, code=1) and not list((tmp_path / "tmp").iterdir())
 
 
 def test_the_names_follow_from_the_repository(tmp_path):
