@@ -83,7 +83,7 @@ def test_the_suites_of_a_folder_run_in_turn():
     ("docs/new.png", {SITE}),
     ("test/project/site/run-interop", {SITE}),
     ("sim/new.c", {"test/sim/clang/run-interop"}),
-    ("packaging/new", {"test/project/packaging/run-interop", "test/project/package/run-interop"}),
+    ("packaging/new", {"test/project/packaging/run-interop", "test/project/package/run-interop", "test/project/publish/run-interop"}),
 ])
 @pytest.mark.parametrize("change", [write, commit])
 def test_a_suite_with_inputs_runs_if_one_has_changed(change, path, expected):

@@ -36,7 +36,7 @@ def test_sources_table_is_complete():
 
 
 def test_sources_table_mistakes_are_reported():
-    files = ["src/a/a.c", "packaging/java/src/A.java", "packaging/a.service", "docs/a.md"]
+    files = ["src/a/a.c", "packaging/java/src/A.java", "packaging/a.service", "docs/a.png"]
     table = ("src node/system\nsrc/a src/base/sort_test  # A comment.\n  interop: node/groups soak: sim\n"
              "packaging project/package\npackaging/java interop: project/lifetime\npackaging/*.service project/package\n")
     assert not list(sources.Table(table).problems(files))
