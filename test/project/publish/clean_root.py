@@ -15,7 +15,8 @@ TRUST = dict.fromkeys(("SSL_CERT_FILE", "NODE_EXTRA_CA_CERTS", "CARGO_HTTP_CAINF
 def home_of(toolchain):
     if toolchain in ("go", "rust"):
         return Path(run(*{"go": ("go", "env", "GOROOT"), "rust": ("rustc", "--print", "sysroot")}[toolchain]).strip())
-    return Path(shutil.which(toolchain)).resolve().parents[1]
+    without_wrappers = os.environ["PATH"].replace(f"{ROOT}/test/toolchains/bin:", "")
+    return Path(shutil.which(toolchain, path=without_wrappers)).resolve().parents[1]
 
 
 class Root:
