@@ -17,7 +17,7 @@ def shell(script, folder):
 
 def listed(command):
     """What a `./dev test` command selects."""
-    return shell(command.replace("./dev test", f"{ROOT}/test/run test --list"), ROOT).splitlines()
+    return shell(command.replace("./dev test", "test/run test --list"), ROOT).splitlines()
 
 
 def a_first_change():
