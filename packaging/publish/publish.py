@@ -148,7 +148,7 @@ def publish(release: Release, destinations: dict[str, str], dry_run: bool, work:
     if failed := [option for option in destinations if option not in done]:
         raise Failure(f"not complete: {', '.join(failed)}. Correct the errors above, and run the same command again with the same files")
     if dry_run:
-        say(f"this was a dry run. No destination has another build of {release.version}. The permission to upload was not checked")
+        say("this was a dry run. It found no conflict, but did not check the permission to upload")
     else:
         say("\n".join([f"{release.version} is published", *install_lines(release, destinations)]))
 
