@@ -386,6 +386,13 @@ def test_only_a_destructive_line_is_as_strict_as_kafkas(script):
     assert "lenient" not in script("topics --list").stdout
 
 
+@pytest.mark.parametrize("options", ["--to-datetime 2020-01-01T00:00:00", "--by-duration P30000D", "--topic planned:0 --to-earliest"])
+def test_a_dry_run_only_warns_about_a_reset_that_kafka_refuses(script, options):
+    script("console-producer --topic planned", "one\n")
+    done = script(f"consumer-groups --reset-offsets --group planner --topic planned {options} --dry-run --export")
+    assert done.stdout.strip() == "planned,0,0" and "--execute would refuse" in done.stderr
+
+
 def test_offsets_of_several_groups_come_back_from_their_export(script, tmp_path):
     script("console-producer --topic saved", "one\ntwo\n")
     reset = "consumer-groups --reset-offsets --group saved-1 --group saved-2"
