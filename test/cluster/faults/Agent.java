@@ -1,6 +1,8 @@
 import java.io.FileReader;
+import java.io.PrintStream;
 import java.time.Duration;
 import java.util.*;
+import java.util.concurrent.Future;
 import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.*;
@@ -11,6 +13,8 @@ public class Agent {
     static final String TOPIC = "history";
     static final Properties common = new Properties();
     static final int REQUEST_TIMEOUT_MS = 2000;
+    static final int BURST_RECORDS = 4, WINDOW_BURSTS = 4;
+    static final PrintStream events = System.out;
     static volatile boolean running = true;
     static int partitions;
 
@@ -19,7 +23,7 @@ public class Agent {
     static void event(Object... fields) {
         StringJoiner line = new StringJoiner(" ", "", "\n");
         for (Object field : fields) line.add(String.valueOf(field).replace('\n', ' '));
-        System.out.print(line);
+        events.print(line);
     }
 
     static Properties config(Map<String, Object> own) {
@@ -36,22 +40,34 @@ public class Agent {
         return new KafkaProducer<>(config(own), new StringSerializer(), new StringSerializer());
     }
 
-    static void send(Producer<String, String> producer, int index, String value) {
+    static Future<RecordMetadata> send(Producer<String, String> producer, int index, String value) {
         TopicPartition partition = new TopicPartition(TOPIC, index % partitions);
         long start = System.nanoTime();
         event("send", partition, value);
-        producer.send(new ProducerRecord<>(TOPIC, partition.partition(), null, value), (result, error) -> {
+        return producer.send(new ProducerRecord<>(TOPIC, partition.partition(), null, value), (result, error) -> {
             if (error == null) event("ack", partition, value, result.offset(), elapsedMs(start));
             else event("fail", partition, value, error);
         });
     }
 
+    /**
+     * Sends bursts to the partitions in turn, and skips one whose oldest pending record is a whole window behind.
+     *
+     * A broker recognizes only a producer's last five batches, but the client limits its requests for each connection. So it can send
+     * more than five batches to a new leader while the old one owes a response. The retry then fails until the delivery timeout, and
+     * stalls the partition, with Kafka's brokers too. The window leaves room for a burst that becomes two batches.
+     */
     static void produce() throws Exception {
+        var windows = new HashMap<Integer, Deque<Future<RecordMetadata>>>();
         try (var producer = producer(Map.of("delivery.timeout.ms", 300_000))) {
             producer.partitionsFor(TOPIC);
-            for (int n = 1; running; n++) {
-                send(producer, n / 4, "java." + n);
-                if (n % 4 == 0) Thread.sleep(40);
+            for (int n = 0, index = 0; running; index = (index + 1) % partitions) {
+                var window = windows.computeIfAbsent(index, unused -> new ArrayDeque<>());
+                while (!window.isEmpty() && window.peek().isDone()) window.remove();
+                if (window.size() + BURST_RECORDS <= WINDOW_BURSTS * BURST_RECORDS) {
+                    for (int i = 0; i < BURST_RECORDS; i++) window.add(send(producer, index, "java." + ++n));
+                }
+                Thread.sleep(40);
             }
         }
     }
@@ -124,6 +140,7 @@ public class Agent {
     }
 
     public static void main(String[] arguments) throws Exception {
+        System.setOut(System.err); // The clients log to standard output.
         common.load(new FileReader(arguments[0]));
         partitions = Integer.parseInt(arguments[1]);
         Map<String, Role> roles = Map.of("produce", Agent::produce, "consume", Agent::consume, "transact", Agent::transact);

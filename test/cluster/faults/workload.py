@@ -68,7 +68,7 @@ class Workload:
         cluster.create_topic(TOPIC, PARTITIONS, replicas, {"min.insync.replicas": min(2, replicas), "segment.ms": 20000})
         common = {"bootstrap.servers": cluster.bootstrap}
         self.agents = [
-            Agent(cluster.directory / "java", ["java", *JVM, "-Dlog4j2.level=OFF", "-cp", f"{CLASSES}:{kafka.LIBS}/*", "Agent"],
+            Agent(cluster.directory / "java", ["java", *JVM, "-cp", f"{CLASSES}:{kafka.LIBS}/*", "Agent"],
                   {**common, "group.protocol": "consumer", **(java or {})}, ["produce", "consume"] + ["transact"] * transactions),
             Agent(cluster.directory / "rdkafka", [ROOT / "build/clients/venv/bin/python", HERE / "agent.py"], {**common, **(rdkafka or {})})]
 
@@ -93,7 +93,12 @@ class Workload:
                     missing.discard((fields[0], split(fields[2])[0], fields[1]))
             return not missing
 
-        wait_for(missing, done, 180)
+        try:
+            wait_for(missing, done, 180)
+        except AssertionError as error:
+            for agent in self.agents:
+                error.add_note(f"--- {agent.errors.name}:\n{agent.errors.read_text()[-700:]}")
+            raise
 
     def coordinator_request(self, key_type, api, version, values):
         (found,) = self.cluster.request("FindCoordinator", 4, {"KeyType": key_type, "CoordinatorKeys": ["txn"]})["Coordinators"]
