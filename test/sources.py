@@ -76,7 +76,7 @@ class Table:
         if path.name.endswith("_test.c") and str(path.with_suffix("")) in self.known["test"]:
             return {tier: [str(path.with_suffix(""))] if tier == "test" else [] for tier in TIERS}
         if path.is_relative_to("test"):
-            return self.suites_of_test_file(path)
+            return self.row_of(path) or self.suites_of_test_file(path)
         units = self.suites_in("test", path) if path.is_dir() else [name for name in self.known["test"] if Path(name).parent == path.parent]
         # What CI reruns after a change of this path is relevant too.
         dependents = [name for name, inputs in INPUTS.items() if f"{path}/".startswith(inputs)]
@@ -102,7 +102,7 @@ def locate(word: str, caller: Path) -> Path | None:
 
 
 class Expansion:
-    """A command line with each path replaced by its suites. Raises ValueError for a path that selects nothing."""
+    """A command line with each path replaced by its suites. Raises ValueError if nothing is selected."""
 
     def __init__(self, tier: str, arguments: list[str], caller: Path) -> None:
         self.tier = tier
@@ -130,11 +130,14 @@ class Expansion:
         if named and (colon or self.tier != "test" or path.is_relative_to("test") or not any(suites.values())):
             return [argument]
         if not any(suites.values()):
-            raise ValueError(f"test/SOURCES has no row for {path}; name a suite instead")
+            self.notes.append(f"test/SOURCES has no row for {path}; name a suite instead.")
+            return []
         selected = list(dict.fromkeys(suites[self.tier] + named))
         if colon and len(selected) != 1:
             raise ValueError(f'"{argument}" needs one suite, but {path} selects {len(selected)}: {" ".join(map(short_name, selected))}')
         self.notes.append(f"{path} selects: {' '.join(map(short_name, selected))}" if selected else f"./dev {self.tier} has no suite for {path}.")
+        if any(Path(row).parent == path for row in self.table.rows):
+            self.notes.append(f"Some files or folders in {path} have suites of their own. Name them to run those too.")
         self.other_commands += [f"{path} is {'also ' * bool(selected)}tested by: {command(tier, suites[tier])}"
                                 for tier in TIERS if tier != self.tier and suites[tier]]
         return [name + colon + case for name in selected]

@@ -21,8 +21,9 @@ def listed(command):
 
 
 def a_first_change():
-    build, find, add_test, run_case, edit, run_all = manual.blocks("docs/contributing.md", "sh", "A first change")
+    build, find, add_test, run_case, edit, run_all, undo = manual.blocks("docs/contributing.md", "sh", "A first change")
     assert build == "./dev build\n" and shell(find, ROOT) == f"{SOURCE}\n"
+    assert undo == f"git restore {SOURCE} {TEST}\n"
     suite = f"{Path(TEST).parent}/run-test"
     assert listed(run_case) == [suite] and suite in listed(run_all)
 

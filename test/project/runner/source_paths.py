@@ -99,6 +99,12 @@ def test_sources_that_select_nothing_are_refused():
         assert expected in refusal(selected, argument), argument
 
 
+def test_sources_of_a_whole_change_are_selected():
+    change = sources.Expansion("test", ["LICENSE", "README.md", "Makefile", "dev", "include/dohle-wire.h", "test/lib/nodes.py", "src/broker"], ROOT)
+    assert {f"test/project/{name}/run-test" for name in ("readme", "build", "library", "helpers")} <= set(change.names), change.names
+    assert "no row for LICENSE" in change.notes[0] and "in src/broker have suites of their own" in change.notes[-1], change.notes
+
+
 def test_sources_on_the_command_line():
     done = run_test_tier("--list", "access.c", cwd="src/registry")
     *suites, interop = done.stdout.splitlines()
