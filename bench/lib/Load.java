@@ -208,6 +208,8 @@ public class Load {
                     producer.beginTransaction();
                     for (int i = 0; i < 10; i++) producer.send(new ProducerRecord<>(topic, i % 3, null, value(i, 100)));
                     long start = System.nanoTime();
+                    // With more threads than cores, the client may otherwise send EndTxn before the records.
+                    if (producers > 1) producer.flush();
                     producer.commitTransaction();
                     latencies.recordValue(System.nanoTime() - start);
                 }
