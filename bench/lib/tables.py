@@ -271,7 +271,7 @@ def headlines(results: Json, sections: Json) -> str:
     text = table(["With default settings", "Dohle", "Kafka"], lines)
     return (f"{text}\n\n"
             f"Dohle's {results['build']} build; {results['kafka']} with a 1 GiB heap; {results['machine'].partition(',')[0]}."
-            + "\nA figure with † has a [caveat](bench/figures.md#the-main-table)." * ("†" in text))
+            + "\nA figure with † has a [caveat](docs/performance.md#results)." * ("†" in text))
 
 
 def plot_input(results: Json) -> tuple[str, str]:
