@@ -439,7 +439,7 @@ static void run_clean_start(struct bench *bench, int32_t count)
     before = now();
     cpu_before = cpu(RUSAGE_SELF);
     for (int32_t i = 0; i < count; i++)
-        (void)!log_open(use_log(bench, i));
+        (void)log_open(use_log(bench, i));
     printf("ask_all_s %.4f\n", now() - before);
     for (int32_t i = 0; i < count; i++)
         append(bench, use_log(bench, i));

@@ -71,7 +71,7 @@ static void replay_journals(const struct world *world, struct io *io, uint32_t d
                                        .directory_count = world->log_dir_count,
                                        .report = note_refusal,
                                        .context = &refused};
-    (void)!journals_replay(io, &request, directory);
+    (void)journals_replay(io, &request, directory);
 }
 
 static void remove_if_duplicate(struct world *world,
@@ -281,7 +281,7 @@ bool servers_journal_is_refused(struct server *server)
                                        .report = note_refusal,
                                        .context = &refused};
     for (uint32_t i = 0; i < request.directory_count; i++)
-        (void)!journals_replay(io, &request, i);
+        (void)journals_replay(io, &request, i);
     io_free(io);
     return refused;
 }
@@ -300,7 +300,7 @@ static void accept_loss_if_asked(struct world *world, struct io *io)
         excuse(world, EXCUSE_JOURNAL_REPAIRED);
         request.examine_only = false;
         request.accept_loss = true;
-        (void)!journals_replay(io, &request, i);
+        (void)journals_replay(io, &request, i);
     }
 }
 

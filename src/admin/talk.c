@@ -232,7 +232,7 @@ const struct dial *talk_reach(struct talk *talk, struct talk_destination to)
 
 void talk_reach_all(struct talk *talk)
 {
-    (void)!talk_try_all(talk, &(struct talk_question){0});
+    (void)talk_try_all(talk, &(struct talk_question){0});
 }
 
 bool talk_renew(struct talk *talk)

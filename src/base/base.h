@@ -14,7 +14,13 @@
 /* The struct of `type` whose member `member` is at `pointer`. */
 #define container_of(pointer, type, member) ((type *)((char *)(pointer)-offsetof(type, member)))
 
-#define MUST_USE     __attribute__((warn_unused_result))
+/* A cast to void discards such a result on purpose. The public header is also read as C11. */
+#if defined(__STDC_VERSION__) && __STDC_VERSION__ >= 202311L
+#define MUST_USE [[nodiscard]]
+#else
+#define MUST_USE __attribute__((warn_unused_result))
+#endif
+
 #define NORETURN     __attribute__((noreturn))
 #define PRINTF(f, a) __attribute__((format(printf, f, a)))
 #define LIKELY(x)    __builtin_expect(!!(x), 1)

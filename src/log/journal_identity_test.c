@@ -577,7 +577,7 @@ static void giving_up_survives_a_crash_at_every_call(void **state)
         replace_segment(cut, f, 0, 0);
         sim_node_fault(cut->run.node, &(struct sim_fault){.kind = SIM_FAULT_CRASH, .nth = nth});
         struct journal_replay replay = {.directory = "/tmp/d", .accept_loss = true};
-        (void)!journal_replay_run(io_of(cut), &replay);
+        (void)journal_replay_run(io_of(cut), &replay);
         crashed = dead(&cut->run);
         struct fixture *again = crash_as(cut, SIM_CRASH_RANDOM, nth);
         run_command(again, true, false);

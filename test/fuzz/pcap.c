@@ -35,7 +35,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct cli cli = {.command = &command, .mem = &mem, .errors = nowhere()};
     out_init(&cli.out, &mem);
     struct wire_printer printer = {.cli = &cli, .style = (enum wire_print_style)(data[0] % 3)};
-    (void)!wire_pcap(&printer, path, 0);
+    (void)wire_pcap(&printer, path, 0);
     out_free(&cli.out);
     close(fd);
     assert(mem.used_bytes == 0);

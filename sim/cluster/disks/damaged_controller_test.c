@@ -46,7 +46,7 @@ static void damage_newest_snapshot(const struct server *server, struct sim_flaw 
     char name[64];
     (void)snprintf(name, sizeof(name), "%020lld-%010d.checkpoint", (long long)raft->newest.end,
                    raft->newest.epoch);
-    (void)!sim_flaws_add(server->base.machine, disk_join(raft->dir, name).text, flaw);
+    (void)sim_flaws_add(server->base.machine, disk_join(raft->dir, name).text, flaw);
 }
 
 static void replace_setting(struct cluster *node, const char *name, uint32_t value)

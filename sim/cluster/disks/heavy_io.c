@@ -115,7 +115,7 @@ static void append(struct world *world, const struct replica *replica)
     if (in.buf != NULL) {
         struct log_appended appended;
         memcpy(in.buf->data, batch.data, batch.size);
-        (void)!log_append(replica->log, &in, &appended); /* A refused batch is not retried. */
+        (void)log_append(replica->log, &in, &appended); /* A refused batch is not retried. */
         buf_release(in.buf);
     }
     sink_free(&sink);

@@ -393,7 +393,7 @@ static void flip_bit(struct world *world,
     (void)guard;
     uint32_t sector = copies_journal_sector(world, sim_node_peek(machine, journal));
     uint32_t bit = chance_below(&world->mistakes.chance, 8 * JOURNAL_SECTOR_BYTES);
-    if (sector != 0) (void)!sim_node_rot(machine, journal, 8ULL * sector + bit);
+    if (sector != 0) (void)sim_node_rot(machine, journal, 8ULL * sector + bit);
 }
 
 /* A clean-up removes the guard, or a Kafka that never serves creates a segment in it. */

@@ -188,7 +188,7 @@ bool operator_replay(struct world *world, struct server *server, bool force, boo
                                        .report = note_replay,
                                        .context = &outcome};
     for (uint32_t i = 0; i < request.directory_count; i++)
-        (void)!journals_replay(io, &request, i); /* A wiped directory has no journal. */
+        (void)journals_replay(io, &request, i); /* A wiped directory has no journal. */
     bool replayed = !outcome.refused;
     io_free(io);
     if (accept_loss && world->features[FEATURE_MISTAKES]) copies_allow_unserved(world);

@@ -237,7 +237,7 @@ void provisioning_lose_metadata_segments(struct world *world)
     struct node_options options = begin_command(world, server, "a clean-up of *.log");
     struct metadata_checkpoint oldest;
     struct metadata_checkpoint newest = {0};
-    (void)!metadata_checkpoint_range(options.io, METADATA_DIR, &oldest, &newest);
+    (void)metadata_checkpoint_range(options.io, METADATA_DIR, &oldest, &newest);
     bool noticeable = metadata_loss_read_synced_end(options.io, METADATA_DIR) > newest.end;
     if (noticeable)
         (void)io_disk_list(options.io, METADATA_DIR, clean_segment,

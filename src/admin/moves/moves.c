@@ -22,7 +22,7 @@ static void update_marker(struct moves *moves, bool wanted)
     bool present = false;
     if (moves->saved.supported && (wanted || throttles_read_marker(moves->talk, &present)) &&
         present != wanted)
-        (void)!throttles_write_marker(moves->talk, wanted);
+        (void)throttles_write_marker(moves->talk, wanted);
 }
 
 static bool save_command(struct moves *moves)
@@ -123,7 +123,7 @@ static bool is_still_alone(struct moves *moves)
     const reassignments *list = talk_renew(moves->talk) ? reassignments_list(moves->talk) : NULL;
     if (list == NULL || reassignments_count(list) == 0) return true;
     saved_configs_free(&moves->saved);
-    (void)!saved_configs_load(moves->talk, &moves->saved); /* Only to name that command. */
+    (void)saved_configs_load(moves->talk, &moves->saved); /* Only to name that command. */
     refuse_as_busy(moves, reassignments_count(list));
     return false;
 }

@@ -254,7 +254,7 @@ static void complete_after_loss(const struct moves_batch *batch,
         if (batch->may_start_empty)
             reassignments_elect(batch->moves->talk, p->topic, p->index, true);
     } else if (now->lagging < 0 && !balance_contains(p->current, p->current_count, now->leader)) {
-        (void)!reassignments_start(batch->moves->talk, p);
+        (void)reassignments_start(batch->moves->talk, p);
     }
 }
 
@@ -443,7 +443,7 @@ bool moves_batch_run(struct moves_batch *batch)
 void moves_batch_cancel(struct moves_batch *batch)
 {
     /* Without a broker, the first cancellation fails. */
-    if (talk_renew(batch->moves->talk)) (void)!moves_keep_lock(batch->moves);
+    if (talk_renew(batch->moves->talk)) (void)moves_keep_lock(batch->moves);
     if (batch->moves->lock.state == MOVES_LOCK_REPLACED) return;
     for (struct move *move = batch->items; move < batch->items + batch->count; move++)
         if (is_active(move) && !cancel(batch, move)) return;

@@ -83,9 +83,9 @@ static bool fill_defaults(struct talk *talk, topics_creation *topics, int32_t co
     for (const configs_entry *entry = configs.items; entry < configs.items + configs.count;
          entry++) {
         if (view_is(entry->name, "num.partitions"))
-            (void)!config_parse_int64(entry->value, &partitions);
+            (void)config_parse_int64(entry->value, &partitions);
         if (view_is(entry->name, "default.replication.factor"))
-            (void)!config_parse_int64(entry->value, &replicas);
+            (void)config_parse_int64(entry->value, &replicas);
     }
     for (topics_creation *topic = topics; topic < topics + count; topic++) {
         if (!uses_default(topic)) continue;

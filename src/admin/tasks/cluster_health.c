@@ -54,7 +54,7 @@ static bool has_name(const struct cluster_problems *list, struct view name)
 static void add_name(struct health *health, struct problem_report report)
 {
     if (!has_name(&health->named, report.name))
-        (void)!cluster_problems_add(health->talk, &health->named, -1, report);
+        (void)cluster_problems_add(health->talk, &health->named, -1, report);
 }
 
 void cluster_health_name(struct health *health, enum problem problem)
@@ -181,7 +181,7 @@ static void report_quorum_problem(struct health *health,
     cluster_health_name(health, problem);
     char *copy = quorum->list == NULL ? NULL : talk_get(health->talk, strlen(text) + 1);
     if (copy != NULL)
-        (void)!cluster_problems_add(health->talk, quorum->list, -1,
+        (void)cluster_problems_add(health->talk, quorum->list, -1,
                                     problem_report_of(problem, memcpy(copy, text, strlen(text))));
 }
 
@@ -408,7 +408,7 @@ static void examine(struct health *health)
         report_controller(health);
     else
         report_quorum(health, &quorum);
-    (void)!readiness_add_problem(health->talk, &health->reported);
+    (void)readiness_add_problem(health->talk, &health->reported);
     report_brokers(health);
     cluster_health_brokers_report_partitions(health, observed_ms);
     for (int32_t i = 0; i < health->talk->metadata->topics.count; i++)

@@ -36,7 +36,7 @@ struct description {
 static void describe_sort(struct request *request)
 {
     struct description *description = request->parked;
-    (void)!acl_filter_describe(description->selection, &request->arena, &description->out);
+    (void)acl_filter_describe(description->selection, &request->arena, &description->out);
 }
 
 static void describe_reply(struct request *request)

@@ -161,7 +161,7 @@ static void tick_step(struct coordinator_part *part)
     coordinator_step(part, &step, NULL);
     part->tick_due = part->coordinator->type->tick(part->machine, &step);
     if (part->tick_due)
-        (void)!coordinator_commit(part, &step); /* The machine sees a failure in step_ended. */
+        (void)coordinator_commit(part, &step); /* The machine sees a failure in step_ended. */
     else
         coordinator_deadline_changed(part);
 }

@@ -134,7 +134,7 @@ static void adopt_offsets(const struct follower *follower)
         log_nudge(log);
     }
     int64_t start = MIN(follower->log_start, log_high_watermark(log));
-    if (start > log_known_start(log)) (void)!log_delete_records(log, start);
+    if (start > log_known_start(log)) (void)log_delete_records(log, start);
 }
 
 static void recopy(struct follower *follower, enum replacement_cause cause, const char *why)

@@ -148,7 +148,7 @@ static void metadata_changed(void *machine, const struct image_change *change)
     if (changes_settings(change)) configure(m);
     if (change->kind != IMAGE_TOPIC || change->now != NULL) return;
     const struct image_topic *deleted = (const struct image_topic *)change->before;
-    (void)!offsets_topic_deleted(m->groups, deleted->name, deleted->id);
+    (void)offsets_topic_deleted(m->groups, deleted->name, deleted->id);
     start_purge(m);
 }
 

@@ -222,7 +222,7 @@ static void job_commit(struct regex_job *job)
     coordinator_step(job->part, &step, NULL);
     if (consumer_group_resolved(group_coordinator_groups(job->part), &step, job->group,
                                 job->matched, job->count) == STEP_DONE)
-        (void)!coordinator_commit(job->part, &step);
+        (void)coordinator_commit(job->part, &step);
 }
 
 static void job_continue(struct io_op *op)

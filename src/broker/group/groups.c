@@ -174,7 +174,7 @@ void handle_sync_group(struct shard *shard, struct request *request)
     struct step step;
     coordinator_step(part, &step, request);
     if (group_sync(group_coordinator_groups(part), &step, in, &call->wait) == STEP_DONE) {
-        (void)!coordinator_commit(part, &step);
+        (void)coordinator_commit(part, &step);
         return;
     }
     sync_refused(call, KAFKA_COORDINATOR_NOT_AVAILABLE);

@@ -496,7 +496,7 @@ void directories_undo_format(struct node *node, uint32_t were_empty)
         (void)io_disk_list(node->io, removal.path, directories_remove_entry, &removal);
         for (uint32_t index = 0; index < JOURNAL_INDEXES_MAX; index++)
             if (journal_set_has(&removal.journals, index))
-                (void)!journal_remove(node->io, removal.path, index, false);
+                (void)journal_remove(node->io, removal.path, index, false);
         /* Last, because a directory with data but without this file is refused. */
         (void)snprintf(meta.text, sizeof(meta.text), "%s/meta.properties", removal.path);
         if (io_disk_sync_dir(node->io, removal.path) == 0 &&
@@ -585,7 +585,7 @@ static void directories_find_new(struct node *node)
     for (uint32_t i = 0; i < options->log_dir_count; i++) {
         const char *path = options->log_dirs[i];
         if (is_new[i] && !all_new)
-            (void)!disk_replace(node->io, path, LOG_NEW_DIRECTORY_NAME, VIEW_EMPTY);
+            (void)disk_replace(node->io, path, LOG_NEW_DIRECTORY_NAME, VIEW_EMPTY);
         node->process->has_new_directory |=
             is_new[i] || directories_has(node, path, LOG_NEW_DIRECTORY_NAME);
     }

@@ -204,7 +204,7 @@ void dynamic_apply_listeners(struct node *node)
         struct listener *listener = node->listeners[i];
         int64_t most = INT32_MAX;
         if (listener == NULL) continue;
-        (void)!broker_listener_number(node, listener->name, "max.connections", &most);
+        (void)broker_listener_number(node, listener->name, "max.connections", &most);
         listener->connections_max = (uint32_t)MIN(MAX(most, 0), (int64_t)INT32_MAX);
     }
     if (node->index == 0) admission_configure(node);

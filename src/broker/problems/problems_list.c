@@ -77,6 +77,6 @@ void problems_list_respond(struct request *request, struct describe_log_dirs_res
     out->tags = list_controllers(node, &request->arena);
     /* The responses of several shards are grouped when they are merged. */
     if (request->subrequest == NULL && !request->arena.failed)
-        (void)!log_dirs_group(&request->arena, listing.directory);
+        (void)log_dirs_group(&request->arena, listing.directory);
     broker_answer(request, out, !request->arena.failed);
 }

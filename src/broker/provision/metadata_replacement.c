@@ -112,7 +112,7 @@ bool metadata_replacement_find_lost_end(const struct node_options *options,
                             .dir = disk_join(options->log_dirs[options->metadata_dir], LOG_NAME)};
     int64_t synced_end = metadata_loss_read_synced_end(io, log.dir.text);
     struct acknowledged file;
-    (void)!acknowledged_file_read(io, log.dir.text, &file); /* A sole voter starts without it. */
+    (void)acknowledged_file_read(io, log.dir.text, &file); /* A sole voter starts without it. */
     bool readable = MAX(synced_end, file.end) > 0 && voter_log_read(&log) == 0;
     char state[QUORUM_STATE_BYTES] = "";
     if (metadata_quorum_read(io, log.dir.text, state, sizeof(state)) != 0) state[0] = '\0';

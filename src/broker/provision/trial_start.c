@@ -43,9 +43,9 @@ static void make_directory(struct trial *trial, const char *path)
     struct disk_path above = disk_path_of(path);
     for (char *slash = above.text; (slash = strchr(slash + 1, '/')) != NULL; *slash = '/') {
         *slash = '\0';
-        (void)!io_disk_mkdir(trial->simulated, above.text);
+        (void)io_disk_mkdir(trial->simulated, above.text);
     }
-    (void)!io_disk_mkdir(trial->simulated, path);
+    (void)io_disk_mkdir(trial->simulated, path);
 }
 
 static void copy_file(struct trial *trial, const char *path, const struct io_stat *stat)
@@ -61,7 +61,7 @@ static void copy_file(struct trial *trial, const char *path, const struct io_sta
         if (result > 0)
             result = io_disk_write(trial->simulated, to, trial->chunk, (size_t)result, at);
     }
-    (void)!io_disk_sync(trial->simulated, to);
+    (void)io_disk_sync(trial->simulated, to);
     io_disk_set_modified(trial->simulated, to, stat->modified_wall_ms);
     io_disk_close(trial->simulated, to);
     io_disk_close(trial->real, from);
@@ -84,7 +84,7 @@ static bool copy_entry(void *context, const char *name)
     int error = io_disk_stat(trial->real, path.text, &stat);
     if (error != 0 && error != -ENOENT) fail_likewise(trial, path.text, SIM_CALL_ANY, error);
     if (error != 0 || stat.is_special) return true;
-    if (stat.is_directory) (void)!io_disk_mkdir(trial->simulated, path.text);
+    if (stat.is_directory) (void)io_disk_mkdir(trial->simulated, path.text);
     if (stat.is_directory && !folder->is_metadata_log && strcmp(name, QUORUM_TOPIC "-0") == 0)
         copy_folder((struct folder){trial, path.text, true});
     if (!folder->is_metadata_log && stat.size_bytes > SMALL_FILE_BYTES) stat.size_bytes = 0;

@@ -78,7 +78,7 @@ void admission_configure(struct node *node)
         struct gate *gate = &admission->listeners[i];
         gate->limit = UNLIMITED;
         if (node->listeners[i] != NULL)
-            (void)!broker_listener_number(node, node->listeners[i]->name, name, &gate->limit);
+            (void)broker_listener_number(node, node->listeners[i]->name, name, &gate->limit);
     }
 }
 

@@ -126,7 +126,7 @@ static bool crash_at(uint64_t nth)
     sim_node_fault(node, &(struct sim_fault){.kind = SIM_FAULT_CRASH, .nth = nth});
     bool old_told = write_one(io, old_id, 'o') == 0;
     bool new_told = old_told && write_one(io, new_id, 'n') == 0;
-    if (new_told) (void)!metadata_checkpoint_clean(io, DIR, old_id);
+    if (new_told) (void)metadata_checkpoint_clean(io, DIR, old_id);
     bool crashed = sim_node_crashed(node);
     for (int kind = 0; kind < SIM_CRASH_KINDS; kind++)
         for (uint64_t choice = 0; choice < OUTCOMES; choice++) {

@@ -95,7 +95,7 @@ static bool read_first_record(void *context,
 void raft_history_snapshot(struct raft *raft, struct metadata_checkpoint id, struct view bytes)
 {
     struct snapshot_head head = {raft, id};
-    (void)!metadata_batches_read(raft->node->mem, bytes,
+    (void)metadata_batches_read(raft->node->mem, bytes,
                                  &(struct metadata_reader){read_first_record, &head});
 }
 

@@ -216,7 +216,7 @@ static void cancel_move_to_hung_directory(struct replica *replica)
     struct node *node = replica->node;
     uint32_t target = replica->log == NULL ? LOG_DIRECTORY_ANY : log_move_target(replica->log);
     if (target != LOG_DIRECTORY_ANY && disks_report(node, target).symptom == DISK_HUNG)
-        (void)!logs_move(node->logs, replica->log, log_directory(replica->log));
+        (void)logs_move(node->logs, replica->log, log_directory(replica->log));
 }
 
 static void visit(struct replica *replica)

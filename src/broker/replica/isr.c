@@ -114,7 +114,7 @@ static void back_off(struct node *node)
 static int16_t apply_raise_result(struct replica *replica, int16_t error)
 {
     if (error == KAFKA_INVALID_REQUEST) replica->node->replicas->isr.epochs_stay = true;
-    if (!isr_await_epoch(replica) && replica->log != NULL) (void)!replica_open(replica);
+    if (!isr_await_epoch(replica) && replica->log != NULL) (void)replica_open(replica);
     return error;
 }
 

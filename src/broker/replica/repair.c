@@ -279,7 +279,7 @@ int16_t repair_act(struct replica *replica, enum repair_action action)
         return KAFKA_NONE;
     }
     if (!replicas_registered(replica->node)) return KAFKA_REPLICA_NOT_AVAILABLE;
-    (void)!replica_open(replica);
+    (void)replica_open(replica);
     struct replica_copy copy = repair_copy_of(replica);
     if (copy.condition == COPY_FAILED) return KAFKA_KAFKA_STORAGE_ERROR;
     if (copy.condition == COPY_OPENING) return KAFKA_REPLICA_NOT_AVAILABLE;

@@ -45,7 +45,7 @@ static void add_replica(struct request *request, directory_result *first, struct
     const struct image_partition *state = replica_metadata(replica);
     if (state == NULL) return;
     bool offline = state->leader == IMAGE_NO_LEADER;
-    if (offline) (void)!replica_open(replica);
+    if (offline) (void)replica_open(replica);
     struct replica_copy copy = repair_copy_of(replica);
     bool follows = !offline && state->leader != copy.broker;
     if (copy.condition == COPY_INTACT && follows && replacement_has_begun(replica))
@@ -95,6 +95,6 @@ void repair_list_respond(struct request *request, struct describe_log_dirs_respo
     out->tags = repair_list_encode(&request->arena, outdated);
     /* The responses of several shards are grouped when they are merged. */
     for (int32_t i = 0; request->subrequest == NULL && i < out->results.count; i++)
-        if (!request->arena.failed) (void)!log_dirs_group(&request->arena, &out->results.items[i]);
+        if (!request->arena.failed) (void)log_dirs_group(&request->arena, &out->results.items[i]);
     broker_answer(request, out, !request->arena.failed);
 }

@@ -225,11 +225,11 @@ void replica_update(struct replica *replica, const struct image_partition *state
         replica_wake(replica, 0);
     } else if (replica->log != NULL && !log_has_files(replica->log)) {
         isr_note_recovered(replica); /* There is nothing to recover. */
-        if (log_unaccepted_exists(replica->log)) (void)!replica_open(replica); /* To store it. */
+        if (log_unaccepted_exists(replica->log)) (void)replica_open(replica); /* To store it. */
     } else if (replica->log != NULL && !replica->replicated && log_is_ready(replica->log)) {
         /* Recovery ended before the replica watched its log. Retention and compaction need the
          * high watermark even if no client comes. */
-        (void)!replica_open(replica);
+        (void)replica_open(replica);
     }
 }
 
@@ -277,7 +277,7 @@ void replica_log_changed(struct log_watch *watch, struct log *log, int events)
     struct replica *replica = container_of(watch, struct replica, watch);
     bool moved;
     (void)log;
-    if (events & LOG_EVENT_READY) (void)!replica_take(replica, &moved);
+    if (events & LOG_EVENT_READY) (void)replica_take(replica, &moved);
     if (events & LOG_EVENT_READY) replica_review_soon(replica);
     if ((events & LOG_EVENT_DAMAGE) ||
         ((events & LOG_EVENT_READY) && replica->damage.healing == NULL))

@@ -77,7 +77,7 @@ static void lines_opened(void *owner, struct letter *letter)
     struct node *first = node_of(owner);
     uint32_t size = told->lines.text.size;
     told->lines.text = view_of(told->text, size);
-    (void)!logs_take_lines(first->logs, &told->lines); /* The next ones come as well. */
+    (void)logs_take_lines(first->logs, &told->lines); /* The next ones come as well. */
     mem_put(first->mem, told, sizeof(*told) + size);
 }
 
@@ -85,7 +85,7 @@ static void logs_tell(void *context, const struct logs_lines *lines)
 {
     struct node *node = context, *first = node->process->peers[0];
     if (node->process->state >= PROCESS_SYNCING) {
-        (void)!logs_take_lines(first->logs, lines);
+        (void)logs_take_lines(first->logs, lines);
         return;
     }
     struct told_lines *told = mem_get(node->mem, sizeof(*told) + lines->text.size);

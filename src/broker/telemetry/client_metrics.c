@@ -283,7 +283,7 @@ static bool unpack(struct client_metrics *metrics,
            (got = decompress_read(&stream, room + *size_bytes, max_bytes - *size_bytes)) > 0)
         *size_bytes += got;
     uint8_t more;
-    if (*size_bytes == max_bytes) (void)!decompress_read(&stream, &more, 1); /* Is that all? */
+    if (*size_bytes == max_bytes) (void)decompress_read(&stream, &more, 1); /* Is that all? */
     bool whole = stream.fault == DECOMPRESS_OK;
     decompress_end(&stream);
     return whole;

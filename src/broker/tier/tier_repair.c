@@ -72,7 +72,7 @@ bool tier_repair_snapshot(struct tier_partition *p,
         (struct log_remote_state){.end = offset, .producer_snapshot = restoration->snapshot.bytes};
     replica_suspend(replica);
     log_restore_snapshot(replica->log, &restoration->state, &restoration->task);
-    (void)!replica_open(replica); /* If the log has refused, lead again at once. */
+    (void)replica_open(replica); /* If the log has refused, lead again at once. */
     return true;
 }
 

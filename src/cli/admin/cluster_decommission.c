@@ -14,7 +14,7 @@ static void print_step(struct decommission *d, enum decommission_step step)
     struct cli *cli = d->moves->talk->cli;
     if (cli_has(cli, "json")) return;
     out_format(&cli->out, "node %d %s\n", d->id, texts[step]);
-    (void)!cli_flush(cli); /* A closed output is no reason to stop halfway. */
+    (void)cli_flush(cli); /* A closed output is no reason to stop halfway. */
 }
 
 static void put_plan_json(struct cli *cli, const struct decommission *d)

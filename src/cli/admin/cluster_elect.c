@@ -69,7 +69,7 @@ static void take_survey(struct election *election)
 {
     if (election->surveyed.copies == NULL && election->state->replica_nodes.count > 0 &&
         survey_take(election->talk, &election->survey))
-        (void)!survey_partition(&election->survey, election->topic, election->state,
+        (void)survey_partition(&election->survey, election->topic, election->state,
                                 &election->surveyed);
 }
 

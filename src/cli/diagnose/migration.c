@@ -175,7 +175,7 @@ static void check_metadata(struct migration *m)
     if (m->stored.voter_count > 1 && m->settings.quorum == NODE_QUORUM_STANDALONE)
         REPORT(m, ERROR, RAFT_FORMAT_UNLISTED_VOTERS);
     check_features(m);
-    (void)!tiered_topics_check(&m->node);
+    (void)tiered_topics_check(&m->node);
     ignored_configs_open(&m->node);
     ignored_configs_close(&m->node);
     if (image_count(m->node.image, IMAGE_ACL) > 0 &&

@@ -96,7 +96,7 @@ static void unlock_directory(struct replay_command *command, uint32_t which)
 {
     /* Under sudo, the node's user could not open a new lock file. */
     if (!command->lock_existed[which])
-        (void)!io_disk_unlink(command->io, disk_join(command->directories[which], ".lock").text);
+        (void)io_disk_unlink(command->io, disk_join(command->directories[which], ".lock").text);
     io_disk_close(command->io, command->locks[which]);
 }
 

@@ -32,7 +32,7 @@ void consume_positions_begin(struct consume *consume)
                                : consume_reads_committed(consume) ? OFFSETS_STABLE
                                                                   : OFFSETS_END;
     talk->budget_ms = MIN(talk->timeout_ms, LOOKUP_MS);
-    (void)!offsets_list(talk, starts, field);
+    (void)offsets_list(talk, starts, field);
     talk->budget_ms = talk->timeout_ms;
     for (struct offset_row *row = starts->items; row < starts->items + starts->count; row++)
         row->target = MAX(MAX(row->start, row->stable), row->end);

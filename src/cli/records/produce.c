@@ -614,7 +614,7 @@ static bool has_consumer_groups(struct talk *talk, struct view topic)
     talk_reporter report = talk->report;
     talk->report = ignore_message;
     talk->deadline_ms = clock_now_ms() + GROUP_LOOKUP_MS;
-    if (usage.topic != NULL) (void)!topic_usage_consumers(talk, &usage, 1);
+    if (usage.topic != NULL) (void)topic_usage_consumers(talk, &usage, 1);
     talk->deadline_ms = 0;
     talk->report = report;
     return usage.consumers != NULL;

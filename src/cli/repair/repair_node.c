@@ -111,7 +111,7 @@ static void unlock_all(struct node_run *node)
     for (uint32_t i = 0; i < node->count; i++) {
         if (node->locks[i] == NULL) continue;
         if (!node->lock_existed[i])
-            (void)!io_disk_unlink(node->io, disk_join(node->directories[i], ".lock").text);
+            (void)io_disk_unlink(node->io, disk_join(node->directories[i], ".lock").text);
         io_disk_close(node->io, node->locks[i]);
     }
 }

@@ -47,7 +47,7 @@ static struct selection select_groups(struct script *script)
     struct selection out = {.name_width = GROUPS_COLUMN_WIDTH};
     struct group_list all = {0};
     const char *name;
-    if (!script_has(script, "group")) (void)!group_list(&script->talk, &all);
+    if (!script_has(script, "group")) (void)group_list(&script->talk, &all);
     SCRIPT_LIST(script, out.items, all.count + (size_t)script->given_count);
     for (int at = 0; (name = script_next(script, "group", &at)) != NULL;)
         if (!is_selected(out, name)) out.items[out.count++].name = name;

@@ -90,7 +90,7 @@ struct assignment {
 static void add_partition(void *context, struct view topic, int32_t partition)
 {
     struct assignment *assignment = context;
-    (void)!offsets_add(assignment->talk, &assignment->rows, topic, partition);
+    (void)offsets_add(assignment->talk, &assignment->rows, topic, partition);
 }
 
 /* "a:0,1;b:2" */

@@ -92,7 +92,7 @@ static int add_listener(struct tap *tap, const struct dial_host *upstream, uint1
     listener->fd = fd;
     listener->upstream = *upstream;
     listener->addresses.count = 0;
-    (void)!dial_peers_resolve(upstream, &listener->addresses); /* Each connection tries again. */
+    (void)dial_peers_resolve(upstream, &listener->addresses); /* Each connection tries again. */
     tap->listener_count++;
     say_listener(tap, listener);
     return 0;
@@ -120,7 +120,7 @@ struct tap_listener *tap_listener_for(struct tap *tap, struct view name, int32_t
     memcpy(host.name, name.data, name.size);
     for (uint32_t i = 0; i < tap->listener_count; i++)
         if (is_same(&tap->listeners[i], &host, &addresses)) return &tap->listeners[i];
-    (void)!dial_resolve(&host, &addresses);
+    (void)dial_resolve(&host, &addresses);
     for (uint32_t i = 0; i < tap->listener_count; i++)
         if (is_same(&tap->listeners[i], &host, &addresses)) return &tap->listeners[i];
     uint16_t next = (uint16_t)MIN(tap->listeners[0].port + 1, UINT16_MAX);

@@ -275,7 +275,7 @@ void backup_warn_about_topics(struct backup *backup)
             copy_warn(backup->archive->job,
                       "topic \"%.*s\" is left out, because it is being restored or mirrored",
                       VIEW_ARG(topic->name));
-    if (is_due) (void)!hidden_find(&backup->brokers, HIDDEN_FROM_BACKUP, &backup->hidden);
+    if (is_due) (void)hidden_find(&backup->brokers, HIDDEN_FROM_BACKUP, &backup->hidden);
 }
 
 static enum readiness_standing standing_of(bool is_chosen, bool is_hidden)

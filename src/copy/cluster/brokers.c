@@ -115,7 +115,7 @@ const void *brokers_ask(struct brokers *brokers,
                         int16_t version_max)
 {
     const void *response;
-    (void)!brokers_ask_at(brokers, broker < 0 ? TALK_ANY : TALK_BROKER(broker),
+    (void)brokers_ask_at(brokers, broker < 0 ? TALK_ANY : TALK_BROKER(broker),
                           (struct talk_question){request, body, version_max, NULL}, &response);
     return response;
 }

@@ -79,7 +79,7 @@ static enum copy_result probe_groups(const struct search *search, const char *pa
     struct talk_question question = {&wire_describe_groups_request, &request,
                                      DESCRIBE_GROUPS_VERSION, no_error};
     const void *body = NULL;
-    (void)!brokers_ask_at(brokers, TALK_ANY, question, &body);
+    (void)brokers_ask_at(brokers, TALK_ANY, question, &body);
     const struct describe_groups_response *response = body;
     if (response == NULL || response->groups.count != 1) return COPY_RETRY;
     if (response->groups.items->error_code != KAFKA_GROUP_AUTHORIZATION_FAILED) return COPY_OK;

@@ -113,7 +113,7 @@ enum copy_result restore_lock_tails(struct restore *restore)
             brokers_set_restore_id(&restore->brokers, &one, backup_config(topic, RESTORE_CONFIG));
         if (result == COPY_OK) result = check_tail(restore, topic);
         if (result == COPY_FAILED && restore_topic_of(restore, topic)->is_writable)
-            (void)!brokers_set_restore_id(&restore->brokers, &one, VIEW_NULL);
+            (void)brokers_set_restore_id(&restore->brokers, &one, VIEW_NULL);
         if (result == COPY_OK) result = plan_aborts(restore, &one);
         if (result != COPY_OK) return result;
     }

@@ -593,10 +593,10 @@ static bool addition_is_refused(struct view report)
     f.in.max_wait_ms = 0;
     f.partition.replica_directory_id = (struct uuid){{9}};
     wire_defaults(&wire_fetch_response, &f.out);
-    (void)!quorum_fetch(rig.quorum, &rig.event, &f.in, &f.out, &f.read);
+    (void)quorum_fetch(rig.quorum, &rig.event, &f.in, &f.out, &f.read);
     f.in.replica_state.replica_id = -1;
     f.in.rack_id = report;
-    (void)!quorum_fetch(rig.quorum, &rig.event, &f.in, &f.out, &f.read);
+    (void)quorum_fetch(rig.quorum, &rig.event, &f.in, &f.out, &f.read);
     assert_int_equal(add_voter(&rig, 3, "CONTROLLER", NULL), KAFKA_NONE);
     quorum_tick(rig.quorum, &rig.event);
     bool ended = quorum_change_result(rig.quorum, &error, &message);

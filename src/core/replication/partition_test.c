@@ -453,7 +453,7 @@ static void test_a_replica_joins_only_after_a_response_that_it_needs(void **unus
                                       .connection_id = 1,
                                       .needs_response = true};
     for (request.correlation_id = 1; request.correlation_id <= 2; request.correlation_id++) {
-        (void)!partition_fetched(rig.partition, &request, &rig.ends, 1);
+        (void)partition_fetched(rig.partition, &request, &rig.ends, 1);
         assert_int_equal(partition_propose(rig.partition, rig.image, 2000),
                          request.correlation_id == 2);
     }

@@ -227,7 +227,7 @@ static void add_record(struct step *step,
     if (id == NULL || step->arena->failed) return;
     *id = (struct share_snapshot_key){
         .group_id = group, .topic_id = key.topic_id, .partition = key.partition};
-    (void)!step_add_keyed(step, first, second);
+    (void)step_add_keyed(step, first, second);
 }
 
 static int32_t next_snapshot_epoch(const struct entry *entry)

@@ -261,7 +261,7 @@ static void no_memory(void **state)
         rig.heap.fail_in = n;
         struct telemetry_instance *instance = telemetry_instance(rig.telemetry, &who, 1, &stale);
         if (instance != NULL && telemetry_want(rig.telemetry, instance, &rig.wanted, 1))
-            (void)!telemetry_keep(rig.telemetry, instance, &point);
+            (void)telemetry_keep(rig.telemetry, instance, &point);
         rig.heap.fail_in = -1;
         rig_close(&rig);
     }

@@ -263,7 +263,7 @@ static bool check_epoch_file(struct reload_check *check,
     if (log->epochs.dirty || log->epochs.count == 0) return true;
     if (disk_read_whole(check->io, mem, log_path(copy, CHECKPOINT_EPOCHS).text,
                         CHECKPOINT_BYTES_MAX, &bytes) == 0) {
-        (void)!epochs_read(mem, &stored, view_of(bytes.data, bytes.size_bytes));
+        (void)epochs_read(mem, &stored, view_of(bytes.data, bytes.size_bytes));
         disk_free(mem, &bytes);
     }
     bool good =

@@ -117,7 +117,7 @@ static int write_file(struct io *io, const struct journal_creator *creator)
     int error = journal_create(io, ring->directory, JOURNAL_RING_INDEX, &ring->file);
     if (error < 0) return error;
     /* XFS would allocate beyond the end of a file that grows. The writes report any error. */
-    (void)!io_disk_reserve(io, ring->file, 0, file_bytes(creator));
+    (void)io_disk_reserve(io, ring->file, 0, file_bytes(creator));
     error = journal_write_header(io, ring->file, &creator->header);
     if (error == 0) error = journal_write_empty(io, ring->file, 0, creator->header.ring_sectors);
     if (error == 0) error = io_disk_sync(io, ring->file);
@@ -129,7 +129,7 @@ static void remove_incomplete(struct io *io, struct journal_ring *ring)
 {
     io_disk_close(io, ring->file);
     ring->file = NULL;
-    (void)!journal_remove(io, ring->directory, JOURNAL_RING_INDEX, false);
+    (void)journal_remove(io, ring->directory, JOURNAL_RING_INDEX, false);
 }
 
 static void publish(struct journal_creator *creator)

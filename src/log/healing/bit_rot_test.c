@@ -479,7 +479,7 @@ static void write_set_aside(struct rig *rig, const char *name, struct epoch_entr
     struct disk_path folder = disk_join(rig->dir, name);
     struct buf *buf = rig_batch(rig, &(struct rig_batch){.count = 1});
     batch_stamp(buf->data, batch.start, batch.epoch);
-    (void)!io_disk_mkdir(rig->io, folder.text);
+    (void)io_disk_mkdir(rig->io, folder.text);
     assert_int_equal(disk_replace(rig->io, folder.text, PARTITION_METADATA_NAME, metadata), 0);
     assert_int_equal(disk_replace(rig->io, folder.text, "00000000000000000000.log",
                                   view_of(buf->data, buf->size_bytes)),

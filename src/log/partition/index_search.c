@@ -37,7 +37,7 @@ static int64_t page_run(struct io *io, void *argument)
 {
     struct page_job *job = container_of(argument, struct page_job, job);
     /* An error leaves the page empty. */
-    (void)!index_read_page(io, job->path.text, job->page->number, false, &job->page->index);
+    (void)index_read_page(io, job->path.text, job->page->number, false, &job->page->index);
     return 0;
 }
 

@@ -118,8 +118,8 @@ static int64_t create_run(struct io *io, void *argument)
     /* The replica may now be placed in another log directory, and must not exist in both. */
     if (error < 0 && disk_unlink_if_there(io, job->metadata.text) == 0 &&
         io_disk_rmdir(io, job->dir.text) == 0) {
-        (void)!creation_marker_remove(io, job->directory, job->marker.text);
-        (void)!io_disk_sync_dir(io, job->directory);
+        (void)creation_marker_remove(io, job->directory, job->marker.text);
+        (void)io_disk_sync_dir(io, job->directory);
     }
     return error;
 }

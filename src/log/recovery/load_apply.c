@@ -145,7 +145,7 @@ static int apply_fixes(struct load *load)
     for (uint32_t i = 0; i < load->base_count && error == 0; i++)
         if (load->bases[i].obsolete != 0) error = remove_obsolete(load, &load->bases[i]);
     if (error == 0 && (fixes & LOAD_FIX_EPOCHS) != 0) /* Otherwise the next load corrects them. */
-        (void)!disk_replace(
+        (void)disk_replace(
             load->io, load_path(load, NULL), CHECKPOINT_EPOCHS,
             view_of(load->corrected_epochs.data, load->corrected_epochs.size_bytes));
     if (error == 0 && (fixes & LOAD_FIX_SNAPSHOT) != 0)
@@ -340,7 +340,7 @@ static int record_losses(struct load *load)
     if (load->plan.marks_loss)
         error = loss_marker_write(load->io, load_path(load, NULL), load_tail(load));
     else if ((load->extra_files & LOAD_LOSS_MARKER) != 0 && !load->seen.has_loss_marker)
-        (void)!loss_marker_remove(load->io, load_path(load, NULL));
+        (void)loss_marker_remove(load->io, load_path(load, NULL));
     if (error < 0 && !disk_is_full(error)) return error;
     bool emptied =
         load->plan.action == LOG_ACTION_RESTART && load->seen.stop.kind != LOG_OBSTACLE_NONE;

@@ -51,7 +51,7 @@ static void restore_topic_id(struct io *io, const struct rename_job *job)
     io_disk_close(io, file);
     uint32_t size = partition_metadata_print(job->work.log->topic_id, text);
     if (disk_is_unreadable(error))
-        (void)!disk_replace(io, folder, PARTITION_METADATA_NAME, view_of(text, size));
+        (void)disk_replace(io, folder, PARTITION_METADATA_NAME, view_of(text, size));
 }
 
 static int64_t deletion_run(struct io *io, void *argument)
@@ -90,7 +90,7 @@ static void deletion_renamed(struct log *log, const struct log_dir_rename *paths
     enum log_removal_reason reason = replica->deletion.reason;
     bool replaced = reason == LOG_REMOVAL_DAMAGED || reason == LOG_REMOVAL_DIVERGED;
     if ((reason == LOG_REMOVAL_OUTDATED || reason == LOG_REMOVAL_UNASSIGNED || replaced) && stray)
-        (void)!log_strays_add(log->directory, strrchr(paths->to.text, '/') + 1, log->topic_id);
+        (void)log_strays_add(log->directory, strrchr(paths->to.text, '/') + 1, log->topic_id);
     else if (reason == LOG_REMOVAL_UNVERIFIED && !stray)
         reason = LOG_REMOVAL_MOVE_ENDED;
     log_report_removal(log, reason, replica->deletion.offset_first, replica->deletion.offset_end,

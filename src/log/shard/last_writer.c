@@ -106,7 +106,7 @@ static bool visit_file(void *context, const char *name)
     if (suffix != NULL && strcmp(suffix, ".txnindex") == 0)
         bit_flip_renew(walk->io, disk_join(walk->path, name).text);
     if (walk->writer == LAST_WRITER_OTHER_SERVER && strcmp(name, MISSING_SEGMENTS_NAME) == 0)
-        (void)!missing_segments_write(walk->io, walk->path, (struct missing_segments){0});
+        (void)missing_segments_write(walk->io, walk->path, (struct missing_segments){0});
     return true;
 }
 
@@ -116,7 +116,7 @@ static bool visit_partition(void *context, const char *name)
     if (names_parse(name).kind != NAMES_PARTITION) return true;
     struct disk_path folder = disk_join(partition.path, name);
     partition.path = folder.text;
-    (void)!io_disk_list(partition.io, folder.text, visit_file, &partition);
+    (void)io_disk_list(partition.io, folder.text, visit_file, &partition);
     return true;
 }
 
@@ -124,7 +124,7 @@ void last_writer_take_over(struct io *io, const char *path, const struct writer_
 {
     struct walk walk = {io, path, last_writer_of(evidence)};
     if (walk.writer != LAST_WRITER_SELF && walk.writer != LAST_WRITER_NONE)
-        (void)!io_disk_list(io, path, visit_partition, &walk);
+        (void)io_disk_list(io, path, visit_partition, &walk);
     /* First, because a stamp on only the other two files would show another server. */
     bool stamped = evidence->watermarks == STAMP_NO_FILE || evidence->watermarks == STAMP_CURRENT ||
                    bit_flip_stamp(io, disk_join(path, CHECKPOINT_WATERMARK).text);

@@ -284,7 +284,7 @@ struct refresh_ticket jwks_download_for(struct jwks *jwks, const struct jwt *jwt
             clock_now_ms() + (jwks->loaded ? UNKNOWN_KEY_GAP_MS : NO_KEYS_GAP_MS);
         /* A download in progress may have missed the key. */
         jwks->requested = refresher_next(&jwks->refresher);
-        (void)!refresher_schedule(&jwks->refresher, 0);
+        (void)refresher_schedule(&jwks->refresher, 0);
     }
     if (!known && !refresher_await(jwks->requested, 0)) ticket = jwks->requested;
     (void)pthread_mutex_unlock(&jwks->lock);

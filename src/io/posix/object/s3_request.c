@@ -412,7 +412,7 @@ static int attempt_once(struct attempt *a)
 static int64_t backoff_ms(const struct attempt *a, uint32_t number)
 {
     uint16_t random = 0;
-    (void)!platform_random(&random, sizeof(random));
+    (void)platform_random(&random, sizeof(random));
     int64_t half_ms = MIN((int64_t)BACKOFF_MS << MIN(number - 1, 16u), BACKOFF_MAX_MS) / 2;
     int64_t asked_ms = a->response->http.retry_after_ms;
     /* Without retry_ms the caller is a node, which has its own backoff and waiting readers. */
