@@ -44,14 +44,14 @@ struct request_attachment {
     void (*release)(struct request_attachment *attachment);
 };
 
-enum request_state {
+enum request_state : uint8_t {
     REQUEST_RUNNING,   /* With its handler, or parked. */
     REQUEST_COMPLETED, /* Its response waits for those before it. */
     REQUEST_SENDING,   /* Its response is in the connection's output. */
 };
 
 /* Whether a request needs the bytes that it arrived in. */
-enum request_frame {
+enum request_frame : uint8_t {
     REQUEST_FRAME_KEPT,       /* Until it is freed. */
     REQUEST_FRAME_RELEASABLE, /* Until its handlers have called request_release_frame(), or ended.
                                */
@@ -74,7 +74,7 @@ struct request {
     int64_t local_ms;      /* Its local time (latency.h). A handler may raise it. */
     struct shard *shard;
     const uint32_t *record_counts; /* Of each partition of a Produce, unless its frame is KEPT. */
-    uint8_t frame;                 /* enum request_frame */
+    enum request_frame frame;
 
     /* Who sent it. */
     struct principal principal; /* Valid until the request has ended. */
@@ -99,7 +99,7 @@ struct request {
     struct request_filter *filter; /* Set only by fault injection. */
 
     /* Private to net. */
-    uint8_t state;             /* enum request_state */
+    enum request_state state;
     uint8_t frame_readers;     /* Subrequests in flight whose frame is RELEASABLE. */
     bool errors_counted;       /* request_error was called. */
     bool yielded;              /* At least once. */

@@ -85,7 +85,7 @@ struct replica {
     struct follower *follower; /* Owned by follower/. NULL unless it fetches from a leader. */
     struct assignment assignment;
     int log_error;     /* If `log` is NULL: a result of logs_replica(). */
-    uint8_t aside;     /* enum disk_condition: why it has stepped aside (aside.c). */
+    enum disk_condition aside;     /* Why it has stepped aside (aside.c). */
     bool fetch_paused; /* It is aside, and its leader would not keep it out of the ISR. */
     bool current;      /* `state` has the image's latest change. */
     bool replicated;   /* The partition has other replicas. */

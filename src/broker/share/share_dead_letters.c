@@ -17,12 +17,12 @@
 #define BACKOFF_MS   200
 
 /* Each refusal of a letter by the topic moves it to the next. */
-enum letter_content { LETTER_WHOLE, LETTER_HEADERS_ONLY, LETTER_OMITTED };
+enum letter_content : uint8_t { LETTER_WHOLE, LETTER_HEADERS_ONLY, LETTER_OMITTED };
 
 struct share_dead_letters {
     struct share_partition *partition;
     struct share_dead_letter letters[LETTERS_MAX];
-    uint8_t contents[LETTERS_MAX]; /* enum letter_content */
+    enum letter_content contents[LETTERS_MAX];
     int32_t count;
     bool busy; /* Reading, building or producing. */
     int64_t until_ms;

@@ -11,7 +11,7 @@
 #define TIER_DELETED_TOPICS_MAX 1024U
 
 /* TIER_STAMP updates the fence (core/tier/remote_fence.h). */
-enum tier_task_kind { TIER_COPY, TIER_DELETE, TIER_VERIFY, TIER_STAMP, TIER_TASK_KINDS };
+enum tier_task_kind : uint8_t { TIER_COPY, TIER_DELETE, TIER_VERIFY, TIER_STAMP, TIER_TASK_KINDS };
 
 /* The tasks of one kind that run on a shard, and the partitions that wait for their turn. */
 struct tier_slots {
@@ -117,7 +117,7 @@ struct tier_partition {
     int64_t suspected_end; /* Of the last segment whose gap a copy has had checked. */
     uint64_t lag_bytes;
     uint32_t lag_segments;
-    uint8_t last_kind;    /* enum tier_task_kind: the other one goes first next time. */
+    enum tier_task_kind last_kind;    /* The other one goes first next time. */
     uint8_t match_logged; /* Why the local segment at `match_logged_base` was said to be kept. */
     bool undecided;       /* Segments were kept because the topic's configs asked for nothing. */
     bool lost_snapshot;   /* The copy failure is about log_lost_snapshot(). */

@@ -11,7 +11,7 @@ struct replica;
 
 enum rules_side { RULES_KEY, RULES_VALUE, RULES_SIDES };
 
-enum rules_strategy {
+enum rules_strategy : uint8_t {
     RULES_OFF, /* This side is not validated. */
     RULES_TOPIC_NAME,
     RULES_RECORD_NAME,
@@ -19,7 +19,7 @@ enum rules_strategy {
 };
 
 struct rules {
-    uint8_t strategies[RULES_SIDES]; /* enum rules_strategy */
+    enum rules_strategy strategies[RULES_SIDES];
     bool payload;
 };
 

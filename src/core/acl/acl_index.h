@@ -8,11 +8,11 @@
 
 #include "core/acl/acl_groups.h"
 
-enum acl_family { ACL_NO_HOST, ACL_ANY_HOST, ACL_IPV4, ACL_IPV6 };
+enum acl_family : uint8_t { ACL_NO_HOST, ACL_ANY_HOST, ACL_IPV4, ACL_IPV6 };
 
 /* The host of an ACL, or with all its bits the address of a client. */
 struct acl_network {
-    uint8_t family; /* enum acl_family */
+    enum acl_family family;
     uint8_t bits;
     uint8_t bytes[16];
 };

@@ -9,7 +9,7 @@
 /* Its topic names are sorted. A null or empty regular expression is none. */
 typedef struct consumer_group_member_metadata_value consumer_metadata;
 
-enum consumer_state {
+enum consumer_state : int8_t {
     CONSUMER_STABLE = 0,
     CONSUMER_UNREVOKED = 1,
     CONSUMER_UNRELEASED = 2,
@@ -20,7 +20,7 @@ enum consumer_state {
 struct consumer_current {
     int32_t epoch;
     int32_t previous;
-    int8_t state; /* enum consumer_state */
+    enum consumer_state state;
     struct partition_set assigned;
     struct partition_set pending; /* Pending revocation. */
 };

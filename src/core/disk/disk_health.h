@@ -17,7 +17,7 @@
 #include "base/base.h"
 
 /* In order of severity. The values are sent to other brokers and exported as a metric. */
-enum disk_condition { DISK_HEALTHY, DISK_SLOW, DISK_FULL, DISK_HUNG };
+enum disk_condition : uint8_t { DISK_HEALTHY, DISK_SLOW, DISK_FULL, DISK_HUNG };
 
 #define DISK_NO_SYNC INT64_MAX
 

@@ -9,7 +9,7 @@
 #include "base/limits.h"
 #include "core/group/group.h"
 
-enum group_event_kind {
+enum group_event_kind : uint8_t {
     /* Of a member. */
     GROUP_EVENT_JOINED,
     GROUP_EVENT_SILENT,     /* Removed: its session timed out. */
@@ -33,7 +33,7 @@ struct group_event {
     int64_t contact_wall_ms; /* The member's last contact; -1: unknown, or an event of the group. */
     int32_t generation;      /* Or the group epoch. */
     int32_t number;          /* A timeout in milliseconds, or the number of members. */
-    uint8_t kind;            /* enum group_event_kind */
+    enum group_event_kind kind;
     uint8_t member_size;     /* 0: an event of the group. */
     uint8_t member[GROUP_EVENT_ID_BYTES]; /* The first bytes of its id. */
 };

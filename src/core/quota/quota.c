@@ -24,10 +24,10 @@
 #define QUOTA_PART_BYTES (5u + QUOTA_NAME_MAX)
 #define QUOTA_KEY_BYTES  (1u + 2u * QUOTA_PART_BYTES)
 
-enum quota_tag { QUOTA_ABSENT, QUOTA_DEFAULT, QUOTA_NAMED, QUOTA_TAGS };
+enum quota_tag : uint8_t { QUOTA_ABSENT, QUOTA_DEFAULT, QUOTA_NAMED, QUOTA_TAGS };
 
 struct quota_row {
-    uint8_t user; /* enum quota_tag */
+    enum quota_tag user;
     uint8_t client;
 };
 

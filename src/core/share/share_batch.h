@@ -4,7 +4,7 @@
 #include "gen/share_snapshot_value.h"
 
 /* Kafka's DeliveryState. */
-enum share_delivery {
+enum share_delivery : uint8_t {
     SHARE_AVAILABLE = 0,
     SHARE_ACQUIRED = 1, /* Never persisted. */
     SHARE_ACKNOWLEDGED = 2,

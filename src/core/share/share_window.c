@@ -11,7 +11,7 @@ struct share_range {
     uint64_t member;        /* These two only while it is acquired. */
     int64_t expires_ms;
     int16_t deliveries;
-    uint8_t state;        /* enum share_delivery */
+    enum share_delivery state;
     uint8_t write;        /* enum write_phase of an acknowledgement, */
     uint8_t acknowledged; /* and the state that it leads to. */
     bool dirty;

@@ -11,8 +11,8 @@ struct remote_entry {
     uint32_t finish_hash; /* That of the index when this copy had finished. */
     bool condemned;
     bool read_failed;
-    uint8_t objects; /* enum remote_objects */
-    uint8_t records; /* enum remote_records */
+    enum remote_objects objects;
+    enum remote_records records;
     struct remote_epoch epochs[];
 };
 

@@ -18,7 +18,7 @@ enum remote_state {
 };
 
 /* How this process has learned of a segment. */
-enum remote_origin {
+enum remote_origin : uint8_t {
     REMOTE_ORIGIN_UNKNOWN, /* It was recorded before this process had read the metadata. */
     REMOTE_ORIGIN_RECENT,  /* It was recorded later, but the record may be an old one. */
     REMOTE_ORIGIN_OWN,     /* This process has uploaded it. */
@@ -54,7 +54,7 @@ struct remote_segment {
     uint32_t upload_s;    /* The wall time in its first record, in seconds. */
     uint8_t state;        /* enum remote_state */
     bool txn_index_empty; /* True: it has no abort marker. False: it may have. */
-    uint8_t origin;       /* enum remote_origin */
+    enum remote_origin origin;
     bool stamped;         /* Its first record has a stamp (remote_fence.h), with this epoch: */
     int32_t leader_epoch; /* Of the broker that copied it. */
 };

@@ -10,7 +10,7 @@
 #include "core/tier/remote_segment.h"
 
 /* The result of the last check of a copy's objects. */
-enum remote_objects {
+enum remote_objects : uint8_t {
     REMOTE_OBJECTS_UNCHECKED,
     REMOTE_OBJECTS_FOUND,
     REMOTE_OBJECTS_CORRUPT,    /* All exist, but one fails a check or lacks aborted transactions. */
@@ -19,7 +19,7 @@ enum remote_objects {
 };
 
 /* The result of the last comparison with the local log. */
-enum remote_records {
+enum remote_records : uint8_t {
     REMOTE_RECORDS_NOT_COMPARED,
     REMOTE_RECORDS_EQUAL,
     REMOTE_RECORDS_UNEQUAL, /* The copy lacks a local batch. */

@@ -18,7 +18,7 @@
 #define SASL_HANDSHAKE_KEY    17
 #define SASL_AUTHENTICATE_KEY 36
 
-enum authentication_state {
+enum authentication_state : uint8_t {
     AUTHENTICATION_VERSIONS,
     AUTHENTICATION_HANDSHAKE,
     AUTHENTICATION_TOKENS,
@@ -33,7 +33,7 @@ struct authentication {
     uint32_t type_bytes, name_bytes;
     uint32_t login_serial;
     bool token_authenticated;
-    uint8_t state;            /* enum authentication_state */
+    enum authentication_state state;
     uint8_t frames;           /* Since it was last READY. */
     uint32_t frame_max_bytes; /* A larger frame closes the connection. */
     int64_t expiry_ms;        /* From then on only SaslHandshake is accepted; INT64_MAX: never. */

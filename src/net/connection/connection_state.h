@@ -19,7 +19,7 @@
 #include "net/transport/transport.h"
 #include "net/watermark/watermark_state.h"
 
-enum connection_state {
+enum connection_state : uint8_t {
     CONNECTION_IN_TRANSIT, /* No shard has it: it is in no list and has no timer. */
     CONNECTION_OPEN,
     CONNECTION_MOVING,   /* No request starts; it leaves the shard when nothing is in flight. */
@@ -103,7 +103,7 @@ struct connection {
     uint16_t request_count;     /* Of `requests`, */
     uint16_t unapplied_count;   /* and of those that are not applied (request_applied). */
     uint16_t port;              /* The client's. */
-    uint8_t state;              /* enum connection_state */
+    enum connection_state state;
     uint8_t other_shard;        /* MOVING: where it goes. IN_TRANSIT: where it comes from. */
     uint8_t move_count;         /* Attempts to move, up to a limit. */
     bool pinned        : 1;     /* It never moves. */
