@@ -80,7 +80,7 @@ $(B)/%_test.o: private OPT = $(if $(filter log_crash_% log_damage_% log_fault_%,
 # Some compilers define _FORTIFY_SOURCE themselves. It needs optimization.
 HARDEN   = -fPIE -fstack-protector-strong -fstack-clash-protection -U_FORTIFY_SOURCE $(if $(filter -O0,$(SPEED)),,-D_FORTIFY_SOURCE=2)
 # The isa-l CRC and OpenSSL choose by cpuid at run time, so the baseline stays generic.
-CPPFLAGS += -D_GNU_SOURCE -Isrc -I$(B)
+CPPFLAGS += -D_GNU_SOURCE -Isrc -I$(B) --embed-dir=. --embed-dir=$(B)
 # sim/ includes its own headers by folder too, and unit tests include test/rig/ or test/storage/rig/.
 $(B)/sim/%.o $(patsubst %,$(B)/src/%/%_test.o,broker core log net record schemas text): CPPFLAGS += -I.
 # The libraries, by their names in pkg-config. Those of the server are linked statically where the system has
@@ -227,16 +227,17 @@ $(B)/%.o: %.cc | $(GEN_STAMP)
 	@mkdir -p $(@D)
 	$(call step,CXX)$(CXX) $(CPPFLAGS) $(call cflags,re2) $(CXXFLAGS) -MMD -MP -c $< -o $@
 
-# It holds these files as they are.
-$(B)/src/text/page_assets.o: web/wire.css web/wire.js
-$(B)/src/console/web/web_file.o: $(wildcard web/console/*.* web/console/vendor/*)
+# A folder is newer than the table when a file was added or removed.
+CONSOLE_FILES = $(filter-out %.md,$(wildcard web/console/*.* web/console/vendor/*))
+$(B)/console_files.inc: $(CONSOLE_FILES) web/console web/console/vendor
+	@mkdir -p $(@D)
+	$(call step,GEN)for file in $(CONSOLE_FILES); do \
+		printf '{"%s", %d, (const uint8_t[]){\n#embed "%s"\n}},\n' $${file#web} $$(wc -c < $$file) $$file; done > $@.new
+	@mv $@.new $@
+$(B)/src/console/web/web_file.o: $(B)/console_files.inc
 $(B)/src/serde/protobuf_shared.o: $(B)/src/serde/protobuf_adapter.so
-$(B)/src/serde/protobuf_shared.o: private CFLAGS += -Wa,-I$(B)/src/serde
-EMBEDDING = $(B)/src/serde/protobuf_shared.o $(B)/src/text/page_assets.o $(B)/src/console/web/web_file.o
-# Link-time optimization would separate the assembler's labels from their users.
-$(EMBEDDING): private CFLAGS += $(if $(LTO),-fno-lto)
-# In its depend mode, ccache does not notice that an embedded file has changed.
-$(EMBEDDING): private export CCACHE_DISABLE = 1
+# Debian's ccache does not know #embed, and would miss a change of the file.
+$(addprefix $(B)/src/,console/web/web_file.o serde/protobuf_shared.o text/page_assets.o): private export CCACHE_DISABLE = 1
 
 # It throws exceptions, so it has its own flags. Like libprotobuf it is not instrumented, except for libFuzzer.
 # Its files are compiled as one, because libprotobuf's headers take most of the time.

@@ -113,7 +113,7 @@ def checks(names: list[str], build: Path) -> Iterator[Check]:
     # A header is checked through the sources that include it.
     headers = "|".join(name for name in project_files() if name.endswith(".h") and name not in legacy)
     options = ["--quiet", "--config-file=.clang-tidy", *([f"--header-filter=(^|/)({headers})$"] if headers else [])]
-    flags = ["-std=gnu23", "-D_GNU_SOURCE", "-Isrc", f"-I{build}", "-I.", f"-I{build}/include"]
+    flags = ["-std=gnu23", "-D_GNU_SOURCE", "-Isrc", f"-I{build}", "-I.", f"-I{build}/include", "--embed-dir=.", f"--embed-dir={build}"]
     for source in files.get("c", []):
         yield [str(VENV / "bin/clang-tidy"), *options, source, "--", *flags], [source]
 

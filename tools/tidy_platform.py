@@ -9,8 +9,7 @@ from pathlib import Path
 
 LAYER = "src/sys/platform/"
 EXCEPTIONS = (
-    "src/record/crc_plain.c",  # These two are in libdohle-wire, which has no platform layer. They choose by CPU and object format.
-    "src/text/embed.h",
+    "src/record/crc_plain.c",  # It chooses by CPU, and is in libdohle-wire, which has no platform layer.
     "src/serde/protobuf_shared.c",  # Builds for glibc load the adapter from a file in memory.
 )
 PORTABLE_CALLS = frozenset(re.sub(r"#.*", "", (Path(__file__).parent / "tidy-portable").read_text()).split())

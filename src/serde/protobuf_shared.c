@@ -9,9 +9,10 @@
 
 #include "serde/protobuf_adapter.h"
 #include "sys/library.h"
-#include "text/embed.h"
 
-EMBED(adapter, "protobuf_adapter.so"); /* The Makefile names its directory. */
+static const uint8_t adapter[] = {
+#embed "src/serde/protobuf_adapter.so"
+};
 
 struct functions {
     const struct protobuf_adapter *dohle_protobuf_adapter;
@@ -22,9 +23,8 @@ const char *protobuf_adapter_load(const struct protobuf_adapter **out)
     static const struct library_symbol symbols[] = {LIBRARY_SHARED_SYMBOL(dohle_protobuf_adapter)};
     struct functions lib = {0};
     char path[32];
-    ssize_t size = (ssize_t)((uintptr_t)adapter_end - (uintptr_t)adapter_start);
     int fd = memfd_create("dohle-protobuf.so", MFD_CLOEXEC);
-    bool written = fd >= 0 && write(fd, adapter_start, (size_t)size) == size;
+    bool written = fd >= 0 && write(fd, adapter, sizeof(adapter)) == (ssize_t)sizeof(adapter);
     (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
     const char *problem =
         written ? library_load(path, symbols, ARRAY_SIZE(symbols), &lib) : strerror(errno);

@@ -1,15 +1,15 @@
-/* page_assets.c - the files of web/ as bytes of the program, so that a site needs nothing else. The
- * path is from the root of the tree, where the Makefile compiles. */
-#include "text/embed.h"
+/* page_assets.c - the files of web/ as bytes of the program, so that a site needs nothing else. */
 #include "text/page_html.h"
 
-EMBED(page_css, "web/wire.css");
-EMBED(page_js, "web/wire.js");
+static const uint8_t css[] = {
+#embed "web/wire.css"
+};
+static const uint8_t js[] = {
+#embed "web/wire.js"
+};
 
 void page_assets(struct page_asset assets[PAGE_ASSETS])
 {
-    assets[0] = (struct page_asset){
-        "wire.css", view_of(page_css_start, (uint32_t)(page_css_end - page_css_start))};
-    assets[1] = (struct page_asset){
-        "wire.js", view_of(page_js_start, (uint32_t)(page_js_end - page_js_start))};
+    assets[0] = (struct page_asset){"wire.css", view_of(css, sizeof(css))};
+    assets[1] = (struct page_asset){"wire.js", view_of(js, sizeof(js))};
 }

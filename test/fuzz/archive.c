@@ -27,7 +27,6 @@
 #include "record/batch.h"
 #include "record/crc.h"
 #include "sys/memory.h"
-#include "text/embed.h"
 
 #define SEPARATOR    VIEW("\n==\n")
 #define OBJECTS_MAX  32
@@ -38,8 +37,12 @@
 
 enum { ACCEPT_LOSS = 1, KEEP_CRCS = 2, ENCRYPTED = 0xa4, ENCRYPTED_MASK = 0xfc };
 
-EMBED(private_key, "test/golden/tiered/encrypted/private.pem");
-EMBED(public_key, "test/golden/tiered/encrypted/public.pem");
+static const char private_key[] = {
+#embed "test/golden/tiered/encrypted/private.pem" suffix(, 0)
+};
+static const char public_key[] = {
+#embed "test/golden/tiered/encrypted/public.pem" suffix(, 0)
+};
 
 struct object {
     struct view name, content; /* Writable copies. */
@@ -349,7 +352,7 @@ static const char *key_path(void)
     static char path[32];
     if (path[0] != '\0') return path;
     int fd = memfd_create("key.pem", MFD_CLOEXEC);
-    assert(fd >= 0 && dprintf(fd, "%s%s", private_key_start, public_key_start) > 0);
+    assert(fd >= 0 && dprintf(fd, "%s%s", private_key, public_key) > 0);
     (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
     return path;
 }

@@ -14,7 +14,6 @@
 #include "schemas/data.h"
 #include "serde/record.h"
 #include "sys/memory.h"
-#include "text/embed.h"
 
 #define DECODED_MAX_BYTES (64U << 10)
 #define HEADER_BYTES      6U /* A schema id, and the indexes of the first message. */
@@ -22,10 +21,18 @@
 
 enum { READABLE = 1, HAS_HEADER = 2, IS_JSON = 4, PREFIX_SHIFT = 3 };
 
-EMBED(avro, "test/fuzz/serde/all.avsc");
-EMBED(json_schema, "test/fuzz/serde/all.json");
-EMBED(proto3, "test/fuzz/serde/proto3.proto");
-EMBED(proto2, "test/fuzz/serde/proto2.proto");
+static const char avro[] = {
+#embed "test/fuzz/serde/all.avsc" suffix(, 0)
+};
+static const char json_schema[] = {
+#embed "test/fuzz/serde/all.json" suffix(, 0)
+};
+static const char proto3[] = {
+#embed "test/fuzz/serde/proto3.proto" suffix(, 0)
+};
+static const char proto2[] = {
+#embed "test/fuzz/serde/proto2.proto" suffix(, 0)
+};
 
 /* One text, parsed for each of its two users. Either may be NULL. */
 struct parsed {
@@ -65,10 +72,10 @@ static void set_up(void)
     memory_init(&mem, 0);
     serde = serde_new(&options, &error);
     assert(serde != NULL);
-    fixed[0] = parse(SCHEMAS_AVRO, view_of_string((const char *)avro_start));
-    fixed[1] = parse(SCHEMAS_JSON, view_of_string((const char *)json_schema_start));
-    fixed[2] = parse(SCHEMAS_PROTOBUF, view_of_string((const char *)proto3_start));
-    fixed[3] = parse(SCHEMAS_PROTOBUF, view_of_string((const char *)proto2_start));
+    fixed[0] = parse(SCHEMAS_AVRO, view_of_string(avro));
+    fixed[1] = parse(SCHEMAS_JSON, view_of_string(json_schema));
+    fixed[2] = parse(SCHEMAS_PROTOBUF, view_of_string(proto3));
+    fixed[3] = parse(SCHEMAS_PROTOBUF, view_of_string(proto2));
     for (size_t i = 0; i < ARRAY_SIZE(fixed); i++)
         assert(fixed[i].converter != NULL && fixed[i].validator != NULL);
 }

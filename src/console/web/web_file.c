@@ -1,49 +1,16 @@
 /* web_file.c - the embedded files of web/console, and the protocol reference. */
 #include "console/web/web_call.h"
 #include "gen/errors.h"
-#include "text/embed.h"
 #include "text/json_writer.h"
 #include "text/page_html.h"
 
-/* clang-format off */
-#define FILES(X) \
-    X(index, "index.html") \
-    X(style, "console.css") \
-    X(icon, "icon.svg") \
-    X(main, "main.js") \
-    X(api, "api.js") \
-    X(ui, "ui.js") \
-    X(cluster, "cluster.js") \
-    X(topics, "topics.js") \
-    X(records, "records.js") \
-    X(groups, "groups.js") \
-    X(admin, "admin.js") \
-    X(access, "access.js") \
-    X(charts, "charts.js") \
-    X(protocol, "protocol.js") \
-    X(figures, "figures.js") \
-    X(fields, "fields.js") \
-    X(produce, "produce.js") \
-    X(offsets, "offsets.js") \
-    X(quotas, "quotas.js") \
-    X(subjects, "subjects.js") \
-    X(diff, "diff.js") \
-    X(problems, "problems.js") \
-    X(permissions, "permissions.js") \
-    X(load, "load.js") \
-    X(plot, "vendor/uPlot.iife.min.js") \
-    X(plot_style, "vendor/uPlot.min.css") \
-    X(plot_license, "vendor/LICENSE")
-/* clang-format on */
-
-#define DEFINE(label, name) EMBED(web_##label, "web/console/" name);
-FILES(DEFINE)
-
-#define ROW(label, name) {"/console/" name, web_##label##_start, web_##label##_end},
 static const struct {
     const char *path;
-    const uint8_t *start, *end;
-} files[] = {FILES(ROW)};
+    size_t size_bytes;
+    const uint8_t *bytes;
+} files[] = {
+#include "console_files.inc" /* The Makefile writes a row for each file. */
+};
 
 static void put_error_names(struct out *out)
 {
@@ -115,12 +82,11 @@ static const char *type_of(const char *path)
 void web_file(struct console_request *request)
 {
     static const char reference[] = "/console/protocol/";
-    const char *path = strcmp(request->path, "/") == 0 ? files[0].path : request->path;
+    const char *path = strcmp(request->path, "/") == 0 ? "/console/index.html" : request->path;
     struct out *out = &request->response;
     request->type = type_of(path);
     for (size_t i = 0; i < ARRAY_SIZE(files); i++)
-        if (strcmp(path, files[i].path) == 0)
-            out_bytes(out, files[i].start, (size_t)(files[i].end - files[i].start));
+        if (strcmp(path, files[i].path) == 0) out_bytes(out, files[i].bytes, files[i].size_bytes);
     if (strncmp(path, reference, strlen(reference)) == 0)
         put_reference(out, path + strlen(reference));
     if (out->size_bytes == 0) console_fail(request, 404, "not found; the console is at /");
