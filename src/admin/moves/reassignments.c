@@ -167,5 +167,5 @@ void reassignments_elect(struct talk *talk, struct view topic, int32_t partition
                                             .topic_partitions.count = 1,
                                             .timeout_ms = talk->timeout_ms};
     (void)talk_try(talk, TALK_ANY,
-                    &(struct talk_question){&wire_elect_leaders_request, &request, 2, NULL});
+                   &(struct talk_question){&wire_elect_leaders_request, &request, 2, NULL});
 }

@@ -182,7 +182,7 @@ static void report_quorum_problem(struct health *health,
     char *copy = quorum->list == NULL ? NULL : talk_get(health->talk, strlen(text) + 1);
     if (copy != NULL)
         (void)cluster_problems_add(health->talk, quorum->list, -1,
-                                    problem_report_of(problem, memcpy(copy, text, strlen(text))));
+                                   problem_report_of(problem, memcpy(copy, text, strlen(text))));
 }
 
 /* A broker has reported its own disks. A disk that only recovers is no problem for a repair. */

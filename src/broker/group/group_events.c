@@ -4,7 +4,7 @@
 void group_events_describe(struct out *out, const struct group_event *event)
 {
     int n = event->number;
-    switch ((enum group_event_kind)event->kind) {
+    switch (event->kind) {
     case GROUP_EVENT_JOINED: out_format(out, "joined; session timeout %d ms", n); break;
     case GROUP_EVENT_SILENT:
         out_format(out, "was removed: no heartbeat within the session timeout of %d ms", n);

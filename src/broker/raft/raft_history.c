@@ -96,7 +96,7 @@ void raft_history_snapshot(struct raft *raft, struct metadata_checkpoint id, str
 {
     struct snapshot_head head = {raft, id};
     (void)metadata_batches_read(raft->node->mem, bytes,
-                                 &(struct metadata_reader){read_first_record, &head});
+                                &(struct metadata_reader){read_first_record, &head});
 }
 
 /* ---- startup --------------------------------------------------------------------------------- */

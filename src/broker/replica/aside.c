@@ -100,7 +100,7 @@ void aside_review(struct replica *replica)
     const struct image_partition *state = replica_metadata(replica);
     if (state == NULL) return;
     enum disk_condition before = replica->aside;
-    replica->aside = (uint8_t)wanted_by(replica, state);
+    replica->aside = wanted_by(replica, state);
     if (before == DISK_HEALTHY && replica->aside == DISK_HEALTHY) return;
     aside->active = true;
     aside->pass.left_count += before == DISK_HEALTHY;

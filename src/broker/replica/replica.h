@@ -84,15 +84,15 @@ struct replica {
     struct list review;        /* In replicas.to_review, .to_retry or .reviewed. */
     struct follower *follower; /* Owned by follower/. NULL unless it fetches from a leader. */
     struct assignment assignment;
-    int log_error;     /* If `log` is NULL: a result of logs_replica(). */
-    enum disk_condition aside;     /* Why it has stepped aside (aside.c). */
-    bool fetch_paused; /* It is aside, and its leader would not keep it out of the ISR. */
-    bool current;      /* `state` has the image's latest change. */
-    bool replicated;   /* The partition has other replicas. */
-    bool had_files;    /* Its partition directory existed when the replica was created. */
-    bool caught_up;    /* As a follower, it has reached a leader's high watermark. */
-    bool was_in_sync;  /* It has led, or been in a leader's ISR, in this process. */
-    bool tier_logged;  /* REPLICA_NO_TIER has been logged. */
+    int log_error;             /* If `log` is NULL: a result of logs_replica(). */
+    enum disk_condition aside; /* Why it has stepped aside (aside.c). */
+    bool fetch_paused;         /* It is aside, and its leader would not keep it out of the ISR. */
+    bool current;              /* `state` has the image's latest change. */
+    bool replicated;           /* The partition has other replicas. */
+    bool had_files;            /* Its partition directory existed when the replica was created. */
+    bool caught_up;            /* As a follower, it has reached a leader's high watermark. */
+    bool was_in_sync;          /* It has led, or been in a leader's ISR, in this process. */
+    bool tier_logged;          /* REPLICA_NO_TIER has been logged. */
     bool throttled[THROTTLE_SIDES]; /* Looked up at `throttled_seen`. */
     uint8_t schema_rules;    /* Owned by validation/, and looked up at `schema_rules_seen`. */
     uint32_t throttled_seen; /* Both are values of the node's config_changes. */

@@ -117,7 +117,7 @@ struct tier_partition {
     int64_t suspected_end; /* Of the last segment whose gap a copy has had checked. */
     uint64_t lag_bytes;
     uint32_t lag_segments;
-    enum tier_task_kind last_kind;    /* The other one goes first next time. */
+    enum tier_task_kind last_kind; /* The other one goes first next time. */
     uint8_t match_logged; /* Why the local segment at `match_logged_base` was said to be kept. */
     bool undecided;       /* Segments were kept because the topic's configs asked for nothing. */
     bool lost_snapshot;   /* The copy failure is about log_lost_snapshot(). */

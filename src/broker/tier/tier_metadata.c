@@ -190,7 +190,7 @@ static bool apply_record(struct tier_metadata *metadata, const struct record *ra
     if (p == NULL) return false;
     tier_partition_wake(p);
     if (p->metadata != metadata) return true; /* Its replicas would not read it here. */
-    record.segment.origin = (uint8_t)origin_of(p, record.segment.id);
+    record.segment.origin = origin_of(p, record.segment.id);
     return tier_partition_apply(p, &record);
 }
 

@@ -70,7 +70,7 @@ static void take_survey(struct election *election)
     if (election->surveyed.copies == NULL && election->state->replica_nodes.count > 0 &&
         survey_take(election->talk, &election->survey))
         (void)survey_partition(&election->survey, election->topic, election->state,
-                                &election->surveyed);
+                               &election->surveyed);
 }
 
 /* Apache Kafka elects a replica whose log is damaged or gone, too. */

@@ -116,7 +116,7 @@ const void *brokers_ask(struct brokers *brokers,
 {
     const void *response;
     (void)brokers_ask_at(brokers, broker < 0 ? TALK_ANY : TALK_BROKER(broker),
-                          (struct talk_question){request, body, version_max, NULL}, &response);
+                         (struct talk_question){request, body, version_max, NULL}, &response);
     return response;
 }
 

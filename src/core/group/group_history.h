@@ -34,7 +34,7 @@ struct group_event {
     int32_t generation;      /* Or the group epoch. */
     int32_t number;          /* A timeout in milliseconds, or the number of members. */
     enum group_event_kind kind;
-    uint8_t member_size;     /* 0: an event of the group. */
+    uint8_t member_size;                  /* 0: an event of the group. */
     uint8_t member[GROUP_EVENT_ID_BYTES]; /* The first bytes of its id. */
 };
 

@@ -145,9 +145,8 @@ static int apply_fixes(struct load *load)
     for (uint32_t i = 0; i < load->base_count && error == 0; i++)
         if (load->bases[i].obsolete != 0) error = remove_obsolete(load, &load->bases[i]);
     if (error == 0 && (fixes & LOAD_FIX_EPOCHS) != 0) /* Otherwise the next load corrects them. */
-        (void)disk_replace(
-            load->io, load_path(load, NULL), CHECKPOINT_EPOCHS,
-            view_of(load->corrected_epochs.data, load->corrected_epochs.size_bytes));
+        (void)disk_replace(load->io, load_path(load, NULL), CHECKPOINT_EPOCHS,
+                           view_of(load->corrected_epochs.data, load->corrected_epochs.size_bytes));
     if (error == 0 && (fixes & LOAD_FIX_SNAPSHOT) != 0)
         error = disk_write_synced(
             load->io, load_file_path(load, load->seen.first_base, LOAD_SNAPSHOT), VIEW_EMPTY);

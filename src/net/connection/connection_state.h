@@ -104,17 +104,17 @@ struct connection {
     uint16_t unapplied_count;   /* and of those that are not applied (request_applied). */
     uint16_t port;              /* The client's. */
     enum connection_state state;
-    uint8_t other_shard;        /* MOVING: where it goes. IN_TRANSIT: where it comes from. */
-    uint8_t move_count;         /* Attempts to move, up to a limit. */
-    bool pinned        : 1;     /* It never moves. */
-    bool fetches       : 1;     /* It has carried a Fetch or a ShareFetch. */
-    unsigned peer      : 2;     /* enum connection_peer */
-    unsigned reconnect : 3;     /* enum connection_reconnect */
-    uint8_t want;               /* What the stream is watched for: a set of enum io_ready. */
-    uint8_t holds;              /* A set of enum connection_hold. */
-    bool write_blocked;         /* The stream took less than all; wait until it is writable. */
-    bool pausable;              /* It is not known to carry only cluster traffic. */
-    bool input_ended;           /* The client has closed or reset it (hangup.c). */
+    uint8_t other_shard;    /* MOVING: where it goes. IN_TRANSIT: where it comes from. */
+    uint8_t move_count;     /* Attempts to move, up to a limit. */
+    bool pinned        : 1; /* It never moves. */
+    bool fetches       : 1; /* It has carried a Fetch or a ShareFetch. */
+    unsigned peer      : 2; /* enum connection_peer */
+    unsigned reconnect : 3; /* enum connection_reconnect */
+    uint8_t want;           /* What the stream is watched for: a set of enum io_ready. */
+    uint8_t holds;          /* A set of enum connection_hold. */
+    bool write_blocked;     /* The stream took less than all; wait until it is writable. */
+    bool pausable;          /* It is not known to carry only cluster traffic. */
+    bool input_ended;       /* The client has closed or reset it (hangup.c). */
     bool growing; /* A job copies `input` to a larger buffer: it is not read and not freed. */
     const char *drain_reason;  /* DRAINING: for the log. */
     struct prefetch *prefetch; /* A job reads the file range at the head of `output`; or NULL. */
