@@ -1,10 +1,6 @@
-"""Journals of version 4. The fixture is a log directory that large_commits.crash() left. Never regenerate it."""
-import subprocess
-from pathlib import Path
-
-import pytest
+"""Journals of version 4. storage/upgrade replays those of releases."""
 from dohle import Node
-from large_commits import SETTINGS, crash, expect_records, replay
+from large_commits import SETTINGS, crash, expect_records
 
 
 def test_a_node_with_little_memory_replays_a_large_commit():
@@ -13,13 +9,3 @@ def test_a_node_with_little_memory_replays_a_large_commit():
         node.settings["dohle.memory.max"] = 64 << 20
         node.start()
         expect_records(node, topic)
-
-
-@pytest.mark.parametrize("by_command", [False, True])
-def test_the_fixture_is_replayed(tmp_path, by_command):
-    subprocess.run(["tar", "-xzf", Path(__file__).with_name("version-4.tar.gz"), "-C", tmp_path], check=True)
-    assert (tmp_path / ".dohle-journal.0").read_bytes()[4:16] == b"DOHLEJNL\0\0\0\4"
-    if by_command:
-        replay(tmp_path)
-    with Node(data=str(tmp_path)) as node:
-        expect_records(node, "t0")

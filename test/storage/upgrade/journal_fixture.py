@@ -1,16 +1,17 @@
 """A log directory with unreplayed journals, and its tiered store: how it is made and how it is read."""
 import os
-import sys
+import tempfile
 import time
 from pathlib import Path
 from typing import Any
 
-sys.path[:0] = [str(Path(__file__).resolve().parents[2] / folder) for folder in ("lib", "storage/journal")]
-import state  # noqa: E402
-from batches import batch  # noqa: E402
-from crash import dohle, entries, journals  # noqa: E402
-from dohle import DEADLINE_SECONDS, Node, find_files, until  # noqa: E402
-from kmsg import Connection  # noqa: E402
+import fixture_files
+import large_commits
+import state
+from batches import batch
+from crash import dohle, entries, journals
+from dohle import DEADLINE_SECONDS, Node, find_files, until
+from kmsg import Connection
 
 TOPICS = {"tiered": 1, "plain": 4}
 GROUP = "readers"
@@ -68,7 +69,7 @@ def fill(node: Node, client: Connection) -> None:
                 append(client, topic, partition, b"journaled %d" % i)
 
 
-def make(top: Path) -> dict[str, Any]:
+def crash(top: Path) -> dict[str, Any]:
     """Kill a node, and cut from its segments what only the journals must have after a power failure. Returns what it served."""
     (top / "store").mkdir()
     with node_in(top, shards=4) as node, Connection(node.port, 120) as client:
@@ -82,3 +83,14 @@ def make(top: Path) -> dict[str, Any]:
     for segment, at, _ in reversed(found):
         os.truncate(segment, at)
     return seen
+
+
+def record_journal(name: str) -> None:
+    with tempfile.TemporaryDirectory() as top:
+        fixture_files.save(name, crash(Path(top)), {folder: Path(top, folder) for folder in ("data", "store")})
+
+
+def record_large_commit(name: str) -> None:
+    """Only a large commit makes a journal of version 4."""
+    with Node(large_commits.SETTINGS) as node:
+        fixture_files.save(name, {"topic": large_commits.crash(node)}, {"data": Path(node.directory)})

@@ -1,19 +1,17 @@
-"""What clients see of a fixture, and the requests that make-fixtures and run-test share."""
+"""What clients see of a fixture, and the requests that the recorders and the cases share."""
 from __future__ import annotations
 
 import hashlib
-import sys
 import time
-from pathlib import Path
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
-from batches import batch  # noqa: E402
-from config_client import BROKER, GROUP, TOPIC, describe  # noqa: E402
-from dohle import Node, until  # noqa: E402
-from kmsg import Connection  # noqa: E402
-from nodes import Cluster, wait_for  # noqa: E402
-from topic_client import list_offsets, try_produce  # noqa: E402
+from batches import batch
+from config_client import BROKER, GROUP, TOPIC, describe
+from dohle import DEADLINE_SECONDS, Node, check_dohle, until
+from kmsg import Connection
+from nodes import Cluster, wait_for
+from topic_client import list_offsets, try_produce
 
 # Nothing in a fixture may expire, however old it gets.
 SETTINGS = {"log.retention.ms": -1, "offsets.retention.minutes": 2**31 - 1, "offsets.topic.num.partitions": 3,
@@ -88,6 +86,12 @@ def init_transactions(client: ClusterClient, transactional_id: str) -> dict[str,
     return {"TransactionalId": transactional_id, "ProducerId": response["ProducerId"], "ProducerEpoch": response["ProducerEpoch"]}
 
 
+def abort_open_transaction(cluster: Cluster) -> None:
+    """Its timeout may already have done that."""
+    with ClusterClient(cluster) as client:
+        init_transactions(client, "open")
+
+
 def transact(client: ClusterClient, transactional_id: str, topic: str, outcome: str) -> None:
     """Writes `outcome` as a record and, with an offset of the group "classic", commits it, aborts it or leaves it open."""
     producer = init_transactions(client, transactional_id)
@@ -114,10 +118,14 @@ def list_offset(client: Connection, topic: str, partition: int, timestamp: int) 
     return offset
 
 
-def topic_state(node: Node, client: Connection, topic: dict[str, Any]) -> dict[str, Any]:
+def read(server: Node | Cluster, topic: str) -> list[bytes]:
+    """A line for each record that a read_committed consumer gets."""
+    return sorted(server.kcat("-C", "-t", topic, "-e", "-q", "-Z", "-X", "check.crcs=true", "-X", "fetch.wait.max.ms=5",
+                              "-f", r"%p %o %T %k %h %s\n").splitlines(keepends=True))
+
+
+def topic_state(client: Connection, topic: dict[str, Any], lines: list[bytes]) -> dict[str, Any]:
     name, partitions = topic["Name"], range(len(topic["Partitions"]))
-    lines = sorted(node.kcat("-C", "-t", name, "-e", "-q", "-Z", "-X", "check.crcs=true", "-X", "fetch.wait.max.ms=5",
-                             "-f", r"%p %o %T %k %h %s\n").splitlines(keepends=True))
     return {"id": topic["TopicId"].hex(), "configs": configs(client, TOPIC, name),
             "start": [list_offset(client, name, p, -2) for p in partitions],
             "end": [list_offset(client, name, p, -1) for p in partitions],
@@ -140,13 +148,14 @@ def acls(client: ClusterClient) -> list[str]:
 
 
 def observe(node: Node | Cluster) -> dict[str, Any]:
-    with connect(node) as client:
+    with connect(node) as client, ThreadPoolExecutor(16) as pool:  # kcat spends most of its time waiting.
         metadata = client.ask("Metadata", 12, {"Topics": None})
+        topics = [(topic, pool.submit(read, node, topic["Name"])) for topic in metadata["Topics"] if not topic["IsInternal"]]
         until(lambda: client.ask("ListGroups", 5, {})["ErrorCode"] == 0, "the group coordinator")
         return {
             **({"acls": acls(client)} if isinstance(client, ClusterClient) else {}),
             "cluster_id": metadata["ClusterId"],
-            "topics": {t["Name"]: topic_state(node, client, t) for t in metadata["Topics"] if not t["IsInternal"]},
+            "topics": {topic["Name"]: topic_state(client, topic, lines.result()) for topic, lines in topics},
             "offsets": {group: committed(client, group) for group in GROUPS},
             "groups": {g["GroupId"]: g["GroupType"] for g in client.ask("ListGroups", 5, {})["Groups"]},
             "broker_configs": configs(client, BROKER, ""),
@@ -155,3 +164,25 @@ def observe(node: Node | Cluster) -> dict[str, Any]:
             "scram": {user["User"]: user["CredentialInfos"]
                       for user in client.ask("DescribeUserScramCredentials", 0, {"Users": None})["Results"]},
         }
+
+
+def compare(seen: Any, expected: Any, path: str = "state") -> None:
+    """Names the first place that differs."""
+    if isinstance(expected, dict) and seen.keys() == expected.keys():
+        for key in expected:
+            compare(seen[key], expected[key], f"{path}.{key}")
+    assert seen == expected, f"{path}: {seen}, expected {expected}"
+
+
+def dohle_at(server: Cluster, *arguments: object, status: int = 0) -> str:
+    """Runs a command for this cluster. Returns its output, once all nodes know what it has changed."""
+    done = check_dohle(*arguments, "-b", server.bootstrap, "--timeout", DEADLINE_SECONDS, status=status)
+    server.settle()
+    return str(done.stdout)
+
+
+def shut_down(*clusters: Cluster) -> None:
+    running = [node for cluster in clusters for node in cluster.nodes if node.running]
+    for node in running:
+        node.process.terminate()
+    assert [node.process.wait(DEADLINE_SECONDS) for node in running] == [0] * len(running)

@@ -1,0 +1,6 @@
+"""These cases use the helpers of other suites."""
+import sys
+
+from dohle import ROOT
+
+sys.path += [str(ROOT / "test" / folder) for folder in ("storage/journal", "storage/journal_commits", "cluster/console", "security/sessions")]
