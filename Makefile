@@ -9,7 +9,7 @@
 #   make V=1       print each command in full
 #   make B=other   build into another folder, and optimize all code as for a package
 #   make DOHLE_DEBUG_INFO=-g   with the variables, for a debugger (use with B=)
-#   make CC=clang  the other compiler
+#   make CC=clang-22   the other compiler
 #   make PLATFORM=posix   without Linux's own calls: src/sys/platform/README.md
 #   make build/guided/dohle   the profile-guided program, as in the packages; needs gcc and Python
 #   make LTO=1     link-time optimization of all code, with gcc (use with B=)
@@ -41,14 +41,14 @@ step     = $(if $(V)$(SILENT),,@printf '  %-4s %s\n' $(1) $@; )
 # Otherwise make tries its built-in rules on thousands of files, which takes over a second of every run.
 MAKEFLAGS += --no-builtin-rules
 
-# $(call known,COMPILER,LANGUAGE,FLAG): the flag, if the compiler has it.
-known    = $(shell $(1) -Werror $(3) -E -x $(2) /dev/null >/dev/null 2>&1 && echo $(3))
-# C23 and C++23. Debian 12's compilers, which build the released packages, know them only by their draft names.
-c_standard = $(or $(call known,$(1),c,-std=gnu23),-std=gnu2x)
-CSTD    := $(call c_standard,$(CC))
-CXXSTD  := $(or $(call known,$(ADAPTER_CXX),c++,-std=c++23),-std=c++2b)
-# From gcc 15 on, an initializer leaves padding and the rest of a union unset, unless this flag is given.
-ZEROING := $(call known,$(CC),c,-fzero-init-padding-bits=all)
+ifneq ($(MAKECMDGOALS),clean)
+$(if $(shell tools/check-compiler "$(CC)" "$(HOSTCC)" || echo old),$(error Dohle cannot be built with this compiler))
+endif
+MACROS  := $(shell $(CC) -dM -E -x c - < /dev/null)
+CSTD     = -std=gnu23
+CXXSTD   = -std=c++23
+# Without this flag, gcc's initializers leave padding and the rest of a union unset. clang's set them.
+ZEROING := $(if $(filter __clang__,$(MACROS)),,-fzero-init-padding-bits=all)
 # What the compiler can see, it must not pass over. Unused parameters are normal for callbacks.
 WARN     = -Wall -Wextra -Wno-unused-parameter -Wshadow -Wstrict-prototypes -Wmissing-prototypes \
            -Wpointer-arith -Wcast-qual -Wundef -Wvla -Wimplicit-fallthrough
@@ -108,7 +108,7 @@ LIBS    ?= $(if $(SANFLAGS),$(filter-out -lstdc++,$(MODULE_LIBS)) -lstdc++,$(MOD
 # These replace crc.c and protobuf_shared.c in some packages.
 NOT_LINKED = src/record/crc_plain.c src/serde/protobuf_linked.c
 # The files of src/sys/platform for each implementation. A compiler for Darwin selects posix.
-APPLE    := $(findstring __APPLE__,$(shell $(CC) -dM -E -x c - < /dev/null))
+APPLE    := $(filter __APPLE__,$(MACROS))
 PLATFORM ?= $(if $(APPLE),posix,linux)
 PLATFORM_linux := $(wildcard src/sys/platform/linux_*.c)
 PLATFORM_posix := $(wildcard src/sys/platform/posix_*.c) $(if $(APPLE),,src/sys/platform/darwin_rules.c)
@@ -128,7 +128,7 @@ ifneq ($(if $(FUZZ),,$(SAN)$(TSAN)),)
 $(patsubst %,$(B)/src/%/%.o,admin broker check cli client console copy core declare http registry security serde): private OPT = -O0 -g1
 # -Og compiles about as fast as -O0.
 $(patsubst %,$(B)/%/%.o,src/net src/schemas src/text src/tier): private OPT = -Og -g1
-# At -Og, gcc 14 fails to inline the generated functions that are passed by pointer.
+# At -Og, gcc fails to inline the generated functions that are passed by pointer.
 $(B)/gen/%.o $(B)/src/core/balance/%.o: private OPT = -O1 -g1
 endif
 # For tools/sim_coverage.py: gcov counters in the two folders that it reports on.
@@ -192,12 +192,12 @@ $(B)/compile_commands.json: Makefile $(sort $(dir $(C_FILES)))
 # schemac reads schema/ and writes $(B)/gen/*.h (one per message) and $(B)/gen/*.c (tables).
 $(B)/schemac: $(wildcard tools/schemac*.c tools/schemac*.h) tools/output.c tools/output.h
 	@mkdir -p $(@D)
-	$(call step,CC)$(HOSTCC) $(call c_standard,$(HOSTCC)) $(WARN) -g1 -D_GNU_SOURCE -Itools -Isrc $(filter %.c,$^) -o $@ $(HOST_JSON)
+	$(call step,CC)$(HOSTCC) $(CSTD) $(WARN) -g1 -D_GNU_SOURCE -Itools -Isrc $(filter %.c,$^) -o $@ $(HOST_JSON)
 
 TABLE_TOOLS = $(B)/metricc $(B)/configc $(B)/problemc $(B)/apic
 $(TABLE_TOOLS): $(B)/%: tools/%.c tools/output.c tools/output.h
 	@mkdir -p $(@D)
-	$(call step,CC)$(HOSTCC) $(call c_standard,$(HOSTCC)) $(WARN) -g1 -D_GNU_SOURCE $(filter %.c,$^) -o $@ $(HOST_JSON)
+	$(call step,CC)$(HOSTCC) $(CSTD) $(WARN) -g1 -D_GNU_SOURCE $(filter %.c,$^) -o $@ $(HOST_JSON)
 
 # The stamp is a piece of makefile that names the generated sources: make reads it, and makes it
 # first if it is old. A generated file that would not change is not touched.

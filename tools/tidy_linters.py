@@ -88,7 +88,7 @@ def mypy_batches(names: list[str]) -> list[list[str]]:
 def checks_of_all_c_files(names: list[str], build: Path) -> Iterator[Check]:
     if sources := [name for name in names if name.endswith((".c", ".h"))]:
         yield [str(VENV / "bin/clang-format"), "--dry-run", "-Werror", "--ferror-limit=1", *sources], sources
-    flags = ["-std=gnu2x", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-Wno-unused-parameter", "-Werror", "-Isrc", f"-I{build}", "-I.", "-Itools"]
+    flags = ["-std=gnu23", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-Wno-unused-parameter", "-Werror", "-Isrc", f"-I{build}", "-I.", "-Itools"]
     for name in sources:
         if name.endswith(".h"):
             yield ["gcc", "-fsyntax-only", *flags, "-include", name, "-x", "c", "/dev/null"], [name]

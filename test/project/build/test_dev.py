@@ -3,6 +3,7 @@ import re
 import shutil
 import subprocess
 
+import manual
 import pytest
 from dohle import ROOT
 
@@ -14,11 +15,12 @@ class System:
 
     def __init__(self, folder):
         self.folder = folder
-        for name in ("bash", "sh", "env", "dirname", "grep", "sed", "tr"):
+        for name in ("bash", "sh", "env", "cat", "dirname", "grep", "sed", "tr"):
             (folder / name).symlink_to(shutil.which(name))
         for _, name, _, _ in ROWS:
             self.add(name)
         self.add("pkg-config", '[ -e "$PATH/$2.pc" ]')
+        self.add("gcc", "echo GCC 16")
         self.add("make", "echo built")
         self.add("uname", "echo Linux")
 
@@ -54,14 +56,38 @@ def test_builds_without_apt(system):
 def test_names_what_is_missing(system, manager, advice):
     system.add(manager, "echo installed")
     system.remove("gcc", "g++", "cjose.pc", "re2.pc")
-    message = f"dev: missing: gcc g++ cjose.pc re2.pc\ndev: {advice}\n"
-    assert system.dev("build") == (1, message)
-    assert system.dev("build", DOHLE_NO_INSTALL="1") == (0, message + "built\n")
+    assert system.dev("build") == (1, f"dev: missing: gcc g++ cjose.pc re2.pc\ndev: {advice}\n")
+
+
+def test_tries_to_build_if_it_may_not_install(system):
+    system.remove("re2.pc")
+    code, output = system.dev("build", DOHLE_NO_INSTALL="1")
+    assert code == 0 and output.startswith("dev: missing: re2.pc\n") and output.endswith("\nbuilt\n")
+
+
+@pytest.mark.parametrize("command", ["build", "run", "test", "interop", "fuzz"])
+def test_an_old_compiler_is_refused_before_anything_is_installed(system, command):
+    system.add("gcc", "echo GCC 14")
+    system.add("dpkg-query")
+    system.add("apt-get")
+    code, output = system.dev(command)
+    assert code == 1 and output.startswith('Dohle is written in C23 and needs at least GCC 16 or clang 22, but "gcc" is GCC 14.\n')
+    assert all(step in output for step in manual.blocks("docs/install.md", "sh", "Getting GCC 16"))
+
+
+def test_an_old_compiler_from_apt_is_refused(system):
+    system.add("old", "echo GCC 14")
+    system.remove("gcc")
+    system.add("dpkg-query")
+    system.add("id", "echo 0")
+    system.add("apt-get", f'{shutil.which("ln")} -sf old "$PATH/gcc"')
+    code, output = system.dev("test")
+    assert code == 1 and '"gcc" is GCC 14' in output
 
 
 def test_one_command_installs_for_the_build_and_the_tests(system):
     system.add("dnf")
-    system.add("gcc", "exit 1")
+    system.add("gcc", '[ "$1" = -E ] && echo GCC 16')
     system.remove("re2.pc", "kcat")
     code, output = system.dev("test")
     assert (code, output.splitlines()[-1]) == (1, "dev: run: sudo dnf install re2-devel libasan libubsan kcat")

@@ -1,4 +1,4 @@
-"""The Makefile with other libraries, and in a path with a space."""
+"""The Makefile with other compilers and libraries, and in a path with a space."""
 import json
 import os
 import shutil
@@ -23,7 +23,7 @@ def libraries(tmp_path):
         name = module.removeprefix("lib")
         (folder / f"{module}.pc").write_text(f"Name: a\nDescription: a\nVersion: 1\nLibs: -l{name}\nLibs.private: {private.get(module, '')}\n")
         (folder / f"lib{name}.a").touch()
-    (folder / "cc").write_text(f"echo 'libraries: ={folder}'")
+    (folder / "cc").write_text(f"""case $1 in -print-search-dirs) echo 'libraries: ={folder}' ;; *) gcc "$@" ;; esac""")
     return folder
 
 
@@ -55,11 +55,31 @@ def test_a_missing_library_is_named(libraries):
     assert done.returncode != 0 and "re2" in done.stderr and "Run ./dev build" in done.stderr
 
 
-def test_the_generators_get_a_standard_that_their_own_compiler_knows(tmp_path):
-    """Debian 12's gcc builds them beside Zig, which knows the final name of C23."""
-    (tmp_path / "old").write_text('case "$*" in *gnu23*) exit 1 ;; esac')
-    done = make("-n", f"B={tmp_path}", "CC=true", f"HOSTCC=sh {tmp_path}/old", f"{tmp_path}/schemac", f"{tmp_path}/apic")
-    assert done.stdout.count("/old -std=gnu2x ") == 2, done.stdout + done.stderr
+def gcc_as(version):
+    return f"gcc -w -D__GNUC__={version}"
+
+
+def clang_as(version):
+    return f"{gcc_as(4)} -D__clang__ -D__clang_major__={version}"
+
+
+@pytest.mark.parametrize(("setting", "found"), [
+    (f"CC={gcc_as(15)}", "GCC 15"),
+    (f"CC={clang_as(21)}", "clang 21"),
+    (f"HOSTCC={gcc_as(12)}", "GCC 12"),
+    ("CC=false", "not a working C compiler"),
+], ids=["gcc", "clang", "generators", "broken"])
+def test_an_old_compiler_is_refused_at_once(tmp_path, setting, found):
+    done = make(f"B={tmp_path}", setting)
+    assert done.returncode != 0 and not list(tmp_path.iterdir())
+    assert "at least GCC 16 or clang 22" in done.stderr and f" is {found}.\n" in done.stderr and "tools/install-gcc" in done.stderr
+    assert make("clean", f"B={tmp_path}", setting).returncode == 0
+
+
+@pytest.mark.parametrize(("compiler", "zeroing"), [(gcc_as(16), True), (gcc_as(17), True), (clang_as(22), False)], ids=["gcc", "newer", "clang"])
+def test_a_current_compiler_gets_its_flags(tmp_path, compiler, zeroing):
+    done = make("-n", f"B={tmp_path}", f"CC={compiler}", f"{tmp_path}/src/sys/memory.o")
+    assert " -std=gnu23 " in done.stdout and ("-fzero-init-padding-bits=all" in done.stdout) == zeroing, done.stdout + done.stderr
 
 
 def test_a_path_with_a_space(tmp_path):

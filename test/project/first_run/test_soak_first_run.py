@@ -1,6 +1,6 @@
-"""The README's two commands on a new Debian 13, without git's history or IPv6, in a path with a space.
+"""The manual's steps for GCC 16 and the README's two commands on a new Debian 13, in a path with a space.
 
-It tests the commit HEAD. Each command first runs with --help and this machine's network, to install its packages.
+It tests the commit HEAD, without git's history or IPv6. Each command first runs with --help and this machine's network, to install its packages.
 The root stays in build-roots/first-run until the next run.
 """
 import re
@@ -14,6 +14,12 @@ from debian_13 import shell
 @pytest.fixture(scope="module", autouse=True)
 def system():
     debian_13.create()
+    refusal = shell("if ./dev build; then false; fi", online=True)
+    install, export = manual.blocks("docs/install.md", "sh", "Getting GCC 16")
+    assert '"gcc" is GCC 14' in refusal and install in refusal and export in refusal, refusal
+    shell(install, online=True)
+    with (debian_13.TREE / "home" / debian_13.USER / ".profile").open("a") as profile:
+        profile.write(export)
 
 
 def with_dev_run(*commands):

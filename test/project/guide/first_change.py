@@ -39,4 +39,4 @@ def a_first_change():
         shell(add_test + edit.replace(f"./dev format {SOURCE}\n", ""), folder)
         assert run_case.strip().partition(":")[2] in compile(Path(folder, TEST).read_text(), TEST, "exec").co_names
         assert Path(folder, SOURCE).read_text() != (ROOT / SOURCE).read_text()
-        shell(f"cc -std=gnu2x -D_GNU_SOURCE -Isrc -Ibuild -Wall -Werror -fsyntax-only {folder}/{SOURCE}", ROOT)
+        shell(f"cc -std=gnu23 -D_GNU_SOURCE -Isrc -Ibuild -Wall -Werror -fsyntax-only {folder}/{SOURCE}", ROOT)
