@@ -15,7 +15,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from sysroot import PACKAGE_FORMAT, ROOT, read_list
+from sysroot import PACKAGE_FORMAT, ROOT, compiler, read_list
 
 # glibc, the libgcc that glibc itself depends on, and Expat, as manylinux allows. A copy of Debian's Expat would
 # need glibc 2.36, and only S3 needs it.
@@ -96,9 +96,10 @@ def static_libraries(sysroot: Path, cpu: str) -> dict[str, Path]:
 
 def separate_gcc_version(sysroot: Path) -> str | None:
     """The version of the compiler whose libstdc++ is linked, unless it is the distribution's."""
-    if sysroot != Path("/") or Path(output("g++", "-print-file-name=libstdc++.a").strip()).resolve().is_relative_to("/usr/lib"):
+    gxx = compiler(sysroot, "g++")
+    if Path(output(gxx, "-print-file-name=libstdc++.a").strip()).resolve().is_relative_to("/usr/lib"):
         return None
-    return output("g++", "-dumpfullversion").strip()
+    return output(gxx, "-dumpfullversion").strip()
 
 
 def write_licenses(origins: dict[str, Path], sysroot: Path, licenses: Path) -> None:

@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
-"""Unpack the libraries of tools/packages-build for another architecture: sysroot.py ARCH DIRECTORY.
+"""Prepare a build for another architecture, and print make's arguments for it, one on each line: sysroot.py ARCH DIRECTORY.
+
+DIRECTORY gets the libraries of tools/packages-build, and DIRECTORY/gcc the compiler.
 
 apt runs on a private state directory, so this needs no root and changes nothing on the machine.
 DIRECTORY/packages.json maps each library's file name to its package, source package and version.
@@ -14,6 +16,7 @@ import tempfile
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
+CPUS = {"amd64": "x86_64", "arm64": "aarch64"}
 PACKAGE_FORMAT = "${Package} ${source:Package} ${source:Version}"
 
 
@@ -54,7 +57,7 @@ def unpack(debs: list[Path], root: Path) -> dict[str, list[str]]:
     return owners
 
 
-def main(arch: str, root: Path) -> None:
+def install_libraries(arch: str, root: Path) -> None:
     names = [name for name in read_list(ROOT / "tools/packages-build") if name.endswith("-dev")]
     names.append("libcmocka-dev")  # For the unit tests.
     stamp = root / "complete"
@@ -68,6 +71,22 @@ def main(arch: str, root: Path) -> None:
         owners = unpack(download(arch, names, Path(state)), root.resolve())
     (root / "packages.json").write_text(json.dumps(owners))
     stamp.write_text("\n".join(names))
+
+
+def compiler(root: Path, name: str) -> str:
+    """The command of gcc or g++ that builds for this sysroot."""
+    return name if root == Path("/") else f"{root}/gcc/bin/{name}"
+
+
+def main(arch: str, root: Path) -> None:
+    install_libraries(arch, root)
+    if not shutil.which(compiler(root, "gcc")):
+        print(f"package: installing GCC for {arch} into {root}/gcc", file=sys.stderr)
+        if subprocess.run([ROOT / "tools/install-gcc", root / "gcc", CPUS[arch], root], stdout=sys.stderr, check=False).returncode != 0:
+            sys.exit(f"package: could not install GCC for {arch}")
+    system = f"{CPUS[arch]}-linux-gnu"
+    print(f"CC={compiler(root, 'gcc')}", f"CXX={compiler(root, 'g++')}", f"ADAPTER_CXX={system}-g++ --sysroot={root}", "HOSTCC=gcc",
+          f"AR={system}-ar", sep="\n")
 
 
 if __name__ == "__main__":
