@@ -1,6 +1,6 @@
-# Runs the parts of .ci/run side by side, runs the quick tests on other distributions, and tests the macOS packages on Macs.
+# Runs .ci/run, runs the quick tests on other distributions, and tests the macOS packages on Macs.
 # For main, it then publishes the manual's site.
-# For a tag vVERSION, it then builds every package and publishes the release. docs/releasing.md has the settings.
+# For a tag vVERSION, it runs every suite, and then builds every package and publishes the release. docs/releasing.md has the settings.
 name: CI
 
 on:
@@ -14,12 +14,8 @@ permissions:
 
 jobs:
   test:
-    strategy:
-      fail-fast: false
-      matrix:
-        part: [test, one-shard, posix, interop, release]
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 240
     container:
       image: debian:12
       # The tests mount file systems, create network namespaces, kill servers whose parents have ended, and keep logs in /dev/shm.
@@ -29,23 +25,13 @@ jobs:
         run: apt-get update && apt-get install -y --no-install-recommends bzip2 ca-certificates curl git
       - uses: actions/checkout@v7
         with:
-          fetch-depth: 0  # The upgrade test builds the previous release from the history.
+          fetch-depth: 0  # For the base commit, and for the upgrade test's build of the previous release.
           persist-credentials: false
       - name: Trust the checkout, which belongs to the runner's user
         run: git config --system --add safe.directory '*'
       - name: Create loop devices, because the container does not see new ones
         run: for n in $(seq 0 63); do [ -e "/dev/loop$n" ] || mknod "/dev/loop$n" b 7 "$n"; done
-      # Debian's toolchains are too old; see test/toolchains/README.md. Its gcc stays, because it builds the released packages.
-      - uses: mamba-org/setup-micromamba@v3
-        with:
-          micromamba-binary-path: /usr/local/bin/micromamba
-          init-shell: none
-      # The builds of actions/setup-python need a newer glibc. Only the named commands go on PATH, so Debian's OpenSSL and Kerberos stay.
-      - name: Install Python, Java, Maven and Node.js
-        run: |
-          micromamba create -y -q -p /opt/toolchains --override-channels -c conda-forge "python=$(cat .python-version)" pip openjdk=25 maven nodejs=26
-          for name in python3 "python$(cat .python-version)" mvn node npm npx; do ln -s "/opt/toolchains/bin/$name" /usr/local/bin/; done
-          ln -s /opt/toolchains/lib/jvm/bin/* /usr/local/bin/
+      - uses: ./.github/actions/toolchains
       - uses: actions/setup-go@v6
         with:
           go-version: "1.27"
@@ -53,14 +39,20 @@ jobs:
       - uses: dtolnay/rust-toolchain@v1
         with:
           toolchain: "1.100"
-      - run: .ci/run ${{ matrix.part }}
+      - name: Run the suites that the change selects
+        if: github.ref_type != 'tag'
+        run: .ci/run
         env:
-          DOHLE_CI_BASE: ${{ github.event.pull_request.base.sha }}
+          # The first push has no previous commit, and the history no longer has that of a forced one.
+          DOHLE_CI_BASE: ${{ github.event.pull_request.base.sha || (!github.event.created && !github.event.forced && github.event.before) || '' }}
+      - name: Run every suite
+        if: github.ref_type == 'tag'
+        run: .ci/run --all
       - name: Keep the logs of a failed run
         if: failure()
         uses: actions/upload-artifact@v7
         with:
-          name: test-logs-${{ matrix.part }}
+          name: test-logs
           path: build/logs
 
   distributions:
@@ -78,6 +70,11 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+      - name: Install what micromamba needs
+        if: ${{ !startsWith(matrix.image, 'fedora') }}
+        run: apt-get update && apt-get install -y --no-install-recommends bzip2 ca-certificates
+      - if: ${{ !startsWith(matrix.image, 'fedora') }}
+        uses: ./.github/actions/gcc
       - name: Install the packages that ./dev names
         if: startsWith(matrix.image, 'fedora')
         run: ./dev test 2>&1 | sed -n 's/.* sudo dnf install //p' | xargs dnf install -y
@@ -92,13 +89,16 @@ jobs:
   site:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
+    container: debian:12
     steps:
+      - name: Install what the actions need
+        run: apt-get update && apt-get install -y --no-install-recommends bzip2 ca-certificates git
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v3
-        with:
-          init-shell: none
+      - name: Trust the checkout, which belongs to the runner's user
+        run: git config --system --add safe.directory '*'
+      - uses: ./.github/actions/toolchains
       - name: Build the program, which writes the protocol reference
         run: ./dev build
       - run: tools/doc_site.py --source-url "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_SHA"
@@ -127,13 +127,14 @@ jobs:
     timeout-minutes: 90
     container: debian:12
     steps:
-      - name: Install git and the JDK
-        run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git default-jdk-headless maven
+      - name: Install what the actions need
+        run: apt-get update && apt-get install -y --no-install-recommends bzip2 ca-certificates git
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Trust the checkout, which belongs to the runner's user
         run: git config --system --add safe.directory '*'
+      - uses: ./.github/actions/toolchains
       - run: ./dev package macos
       - uses: actions/upload-artifact@v7
         with:
@@ -183,8 +184,8 @@ jobs:
       - name: The platform layer
         if: ${{ !cancelled() }}
         run: |
-          brew install cmocka
-          cc -std=gnu23 -Isrc -I"$(brew --prefix)/include" src/sys/platform/{common*,posix_*,system_apple,platform_test}.c \
+          brew install cmocka llvm  # Apple's clang is older than clang 22.
+          "$(brew --prefix llvm)/bin/clang" -std=gnu23 -Isrc -I"$(brew --prefix)/include" src/sys/platform/{common*,posix_*,system_apple,platform_test}.c \
             -L"$(brew --prefix)/lib" -lcmocka -o "$RUNNER_TEMP/platform_test"
           "$RUNNER_TEMP/platform_test"
       - name: The lifetime of test servers
@@ -253,7 +254,7 @@ jobs:
         run: |
           apt-get update
           apt-get upgrade -y
-          apt-get install -y --no-install-recommends ca-certificates git default-jdk-headless maven g++-aarch64-linux-gnu qemu-user qemu-user-static buildah skopeo
+          apt-get install -y --no-install-recommends bzip2 ca-certificates git g++-aarch64-linux-gnu qemu-user qemu-user-static buildah skopeo
       - name: Let the kernel run arm64 programs
         run: |
           mountpoint -q /proc/sys/fs/binfmt_misc || mount -t binfmt_misc binfmt_misc /proc/sys/fs/binfmt_misc
@@ -263,6 +264,7 @@ jobs:
           persist-credentials: false
       - name: Trust the checkout, which belongs to the runner's user
         run: git config --system --add safe.directory '*'
+      - uses: ./.github/actions/toolchains
       - name: Check that the tag names the version
         run: |
           version=$(sed -n 's/^#define DOHLE_VERSION  *"\(.*\)".*/\1/p' src/cli/version.h)

@@ -17,10 +17,11 @@ jobs:
     container: debian:12
     steps:
       - name: Install what the actions need
-        run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
+        run: apt-get update && apt-get install -y --no-install-recommends bzip2 ca-certificates git
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+      - uses: ./.github/actions/toolchains
       - run: ./dev soak test/sim/run-soak sim/bugs sim/clang
       - name: Keep the logs of a failed run
         if: failure()

@@ -34,11 +34,10 @@ def with_qemu(script, **options):
 
 
 def build_release(work, **variables):
-    """With Debian's compiler, Python and JDK, as in the workflow's container."""
     shutil.rmtree(work, ignore_errors=True)
     work.mkdir(parents=True)
-    workflow.write_dev(work, f"--out {work}/build/package/release --objects {ROOT}/build/package/debian")
-    env = CLEAN | workflow.VARIABLES | {"PATH": f"/usr/sbin:/usr/bin:{CLEAN['PATH']}"} | variables
+    workflow.write_dev(work, f"--out {work}/build/package/release")
+    env = CLEAN | workflow.VARIABLES | {"PATH": f"{CLEAN['PATH']}:/usr/sbin"} | variables
     return with_qemu(workflow.script("package", "Build the release"), cwd=work, env=env)
 
 
@@ -62,7 +61,7 @@ def push_base_image(host):
 
 def test_the_workflow_builds_a_release(tmp_path):
     registries.install()
-    registries.need("buildah", "cross", "java17")
+    registries.need("buildah", "cross", "java")
     host = f"localhost:{(port := free_port())}"
     (tmp_path / "registries.conf").write_text(f'[[registry]]\nprefix = "{base_name()}"\nlocation = "{host}/debian"\ninsecure = true\n')
     with registries.docker_registry(tmp_path, port, login=False):

@@ -31,7 +31,7 @@ def test_the_test_job_gets_every_toolchain():
     assert job["container"]["image"] == "debian:12"
     with Root("toolchains") as root:
         (root.tree / "checkout").mkdir()
-        for step in job["steps"]:
+        for step in workflow.expanded(job["steps"]):
             if "uses" in step:
                 stand_in(root, step)
             elif step["run"].startswith(".ci/run"):
@@ -45,8 +45,8 @@ def test_the_test_job_gets_every_toolchain():
         names = re.findall(r"^    (\w+)\)", (ROOT / "test/toolchains/need").read_text(), re.M)
         assert {"go", "java", "node", "rust"} < set(names)
         root.shell("\n".join(f"test/toolchains/need {name}" for name in names), folder="/checkout")
-        versions = root.shell("python3 --version; node --version; npm --version; javac --version; mvn --version", folder="/checkout")
-        for expected in (f"Python {(ROOT / '.python-version').read_text().strip()}.", "\nv26.", "javac 25", "Java version: 25"):
+        versions = root.shell("gcc --version; python3 --version; node --version; npm --version; javac --version; mvn --version", folder="/checkout")
+        for expected in (") 16.", f"Python {(ROOT / '.python-version').read_text().strip()}.", "\nv26.", "javac 25", "Java version: 25"):
             assert expected in versions, versions
         root.shell("cargo fetch --locked", folder="/checkout/test/ecosystem/clients/rust")
         root.shell("go mod download", folder="/checkout/test/ecosystem/clients/go")

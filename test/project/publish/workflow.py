@@ -17,6 +17,15 @@ def job(name, file="ci.yml"):
     return yaml.safe_load((ROOT / ".github/workflows" / file).read_text())["jobs"][name]
 
 
+def expanded(steps):
+    """With the steps of the repository's own actions in place of their uses."""
+    for step in steps:
+        if step.get("uses", "").startswith("./"):
+            yield from expanded(yaml.safe_load((ROOT / step["uses"] / "action.yml").read_text())["runs"]["steps"])
+        else:
+            yield step
+
+
 def script(job_name, step_name, file="ci.yml"):
     [found] = [step["run"] for step in job(job_name, file)["steps"] if step_name in (step.get("name"), step.get("id"))]
     return found
