@@ -1,14 +1,17 @@
-"""The one queue of .ci/run: which suites it has, and which of them start first."""
+"""The one queue of .ci/run: a fixed part, and the suites that a change selects."""
 import os
 import subprocess
 from pathlib import Path
 
+import importers
 from scheduler import Job
-from selection import INPUTS, ROOT, find_suites, with_builds
+from selection import ROOT, find_suites, with_builds
+from sources import Table
 
-PARTS = ("test", "one-shard", "posix", "interop", "release")
-NEWEST_RELEASE = "486e2d25"
-# Machines with fewer than four CPUs run one shard, which takes other paths.
+NEWEST_RELEASE = "bfcd1176"
+RELEASES = "test/project/releases/run-soak"  # The only soak that CI runs.
+LINTERS = ("test/project/tidy/run-test", "test/project/lint/run-test")
+# Machines with fewer than four CPUs run one shard, which takes other paths. Each of these is repeated if the change selects it.
 ONE_SHARD = ["cli/commands", "cluster/replication", "cluster/tiering", "node/configs", "node/lifecycle", "node/produce", "node/quotas",
              "node/registry", "node/system", "node/telemetry", "protocol/legacy", "protocol/responses", "security/acls", "storage/cleanup",
              "storage/reads", "storage/smallbox", "storage/tiered_reads"]
@@ -16,36 +19,47 @@ ONE_SHARD = ["cli/commands", "cluster/replication", "cluster/tiering", "node/con
 POSIX = ["cli/doctor", "cli/input", "cluster/console", "cluster/faults", "cluster/metrics", "cluster/replication", "cluster/resources",
          "cluster/tiering", "node/fault_injection", "node/lifecycle", "node/platform", "node/registry", "node/test_server",
          "node/transactions", "project/readme", "security/commands", "storage/cleanup", "storage/journal/", "storage/reads"]
+POSIX_SOURCES = ("src/sys/", "src/io/posix/")
 
 
 def git(*arguments: str) -> str | None:
     """The command's output, or None if it fails."""
     done = subprocess.run(["git", *arguments], cwd=ROOT, capture_output=True, text=True, check=False)
-    return None if done.returncode else done.stdout
+    return None if done.returncode else done.stdout.removesuffix("\n")
+
+
+def exists(commit: str) -> bool:
+    return git("cat-file", "-e", f"{commit}^{{commit}}") is not None
 
 
 def pass_record() -> Path:
-    """The file with the last commit that passed all parts on this machine."""
+    """The file with the last commit that passed on this machine."""
     return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "dohle-ci/passed")
 
 
 def find_base() -> str | None:
     """A commit in this clone that is known to pass, if there is one. Raises ValueError for an unknown DOHLE_CI_BASE."""
-    def exists(commit: str) -> bool:
-        return git("cat-file", "-e", f"{commit}^{{commit}}") is not None
-
     if given := os.environ.get("DOHLE_CI_BASE"):
         if not exists(given):
             raise ValueError(f'DOHLE_CI_BASE is "{given}", which is no commit of this clone; fetch it, or unset the variable')
         return given
-    recorded = pass_record().read_text().split() if pass_record().exists() else []
-    return next(filter(exists, [*recorded, NEWEST_RELEASE]), None)
+    # In a clone of main, the merge base is the very commit that is under test.
+    fork = git("merge-base", "HEAD", "origin/main") or git("merge-base", "HEAD", "main")
+    if fork and fork != git("rev-parse", "HEAD"):
+        return fork
+    return next(filter(exists, pass_record().read_text().split() if pass_record().exists() else []), None)
 
 
-def changed_since(base: str) -> list[str] | None:
-    """The paths that differ from `base`, with deleted and untracked ones. None if git fails."""
+def changed_since(base: str) -> list[str]:
+    """The paths that differ from `base`, with deleted and untracked ones. Raises ValueError if git fails."""
     changed, untracked = git("diff", "-z", "--name-only", "--no-renames", base, "--"), git("ls-files", "-zo", "--exclude-standard")
-    return None if changed is None or untracked is None else (changed + untracked).split("\0")[:-1]
+    if changed is None or untracked is None:
+        raise ValueError(f"git cannot compare this tree with {base}; run .ci/run --all")
+    return (changed + untracked).split("\0")[:-1]
+
+
+def commit_if_clean() -> str | None:
+    return git("rev-parse", "HEAD") if git("status", "--porcelain") == "" else None
 
 
 def variant(jobs: list[Job], *variables: str, prefix: str = "", after: tuple[str, ...] = ()) -> list[Job]:
@@ -56,63 +70,61 @@ def variant(jobs: list[Job], *variables: str, prefix: str = "", after: tuple[str
     return jobs
 
 
-def suites_of(part: str) -> list[Job]:
-    match part:
-        case "test":
-            return find_suites("test", [], sanitized=True)
-        case "one-shard":
-            return variant(find_suites("test", ONE_SHARD), "DOHLE_SHARDS=1", prefix="one-shard/")
-        case "posix":
-            suites = find_suites("test", POSIX) + find_suites("interop", ["project/lifetime"])
-            return variant(suites, f"DOHLE={ROOT}/build/posix/dohle", prefix="posix/", after=("prepare/programs",))
-        case "interop":
-            return find_suites("interop", [])
-        case "release":  # The newest release: its tests against this build, an upgrade and a rollback.
-            [job] = variant(find_suites("soak", ["project/releases"]), "DOHLE_SEED=1", "DOHLE_RELEASES=quick", after=("prepare/release",))
-            job.seconds, job.cores = 150, 0.5  # SCHEDULE has the figures of all releases.
-            return [job]
-    raise ValueError(f'no part "{part}"; choose from: {" ".join(PARTS)}')
+def suite_of(job: Job) -> str:
+    """The job's name without that of its variant."""
+    return job.name.removeprefix("one-shard/").removeprefix("posix/")
 
 
 def source_of(job: Job) -> str:
-    """A unit test's file, or a suite's folder with a final slash."""
-    return f"{job.name}.c" if job.name.endswith("_test") else job.name[job.name.index("test/"):job.name.rindex("/") + 1]
+    """A unit test's file, or a suite's folder."""
+    return f"{job.name}.c" if job.name.endswith("_test") else str(Path(suite_of(job)).parent)
+
+
+def all_suites() -> list[Job]:
+    posix = find_suites("test", POSIX) + find_suites("interop", ["project/lifetime"])
+    reruns = [*variant(find_suites("test", ONE_SHARD), "DOHLE_SHARDS=1", prefix="one-shard/"),
+              *variant(posix, f"DOHLE={ROOT}/build/posix/dohle", prefix="posix/", after=("prepare/programs",))]
+    for job in reruns:
+        job.quick = job.always = False
+    return [*find_suites("test", [], sanitized=True), *reruns, *find_suites("interop", []), *variant(find_suites("soak", [RELEASES]), "DOHLE_SEED=1")]
 
 
 class Plan:
-    """The jobs of some parts; without names, of all. Raises ValueError for an unknown part or base."""
+    """The jobs of one run. Raises ValueError for an unknown base."""
 
-    def __init__(self, parts: list[str]) -> None:
-        self.is_whole = not set(PARTS) - set(parts or PARTS)
-        self.clean_commit = self.commit_if_clean()
+    def __init__(self, everything: bool = False) -> None:
+        self.clean_commit = commit_if_clean()
         self.base = find_base()
-        self.changed = changed_since(self.base) if self.base else None
-        suites = [job for part in dict.fromkeys(parts or PARTS) for job in suites_of(part)]
-        self.left_out = [job.name for job in suites if job.name in INPUTS and not self.has_changed(source_of(job), *INPUTS[job.name])]
-        suites = [job for job in suites if job.name not in self.left_out]
+        self.changed = changed_since(self.base) if self.base else []
+        table = Table((Path(__file__).parent / "SOURCES").read_text())
+        self.covering = {suite for path in {*self.changed, *importers.of(self.changed)} for suite in table.covering(Path(path))}
+        candidates = all_suites()
+        suites = [job for job in candidates if everything or job.quick or job.always or self.is_selected(job)]
+        self.left_out = len(candidates) - len(suites)
+        # New code is linted even without a base.
+        if lint_base := self.base or next(filter(exists, [NEWEST_RELEASE]), None):
+            variant([job for job in suites if job.name in LINTERS], f"DOHLE_LINT_BASE={lint_base}")
         previous: dict[str, str] = {}
         for job in suites:
-            job.first = self.has_changed(source_of(job))
+            job.first = self.is_selected(job)
             if source_of(job) in previous:  # The suites of one folder share files below build/, so they run in turn.
                 job.after.append(previous[source_of(job)])
             previous[source_of(job)] = job.name
         self.jobs = with_builds(suites, sanitized=True, prepare=True)
 
-    @staticmethod
-    def commit_if_clean() -> str | None:
-        return git("rev-parse", "HEAD") if git("status", "--porcelain") == "" else None
-
-    def has_changed(self, *prefixes: str) -> bool:
-        """Without a base, everything has."""
-        return self.changed is None or any(path.startswith(prefixes) for path in self.changed)
+    def is_selected(self, job: Job) -> bool:
+        if job.name.startswith("posix/"):
+            return any(path.startswith(POSIX_SOURCES) for path in self.changed)
+        return suite_of(job) in self.covering
 
     def summary(self) -> str:
         if not self.left_out:
-            return "No suite was left out for unchanged inputs."
-        return f"Not run, because their inputs are those of {self.base}, which passed: {', '.join(self.left_out)}"
+            return "No suite was left out."
+        reason = f"the change since {self.base} does not touch what they cover" if self.base else "there is no base commit to compare with"
+        return f"{self.left_out} suites were not run, because {reason}. .ci/run --all runs them too."
 
     def record_pass(self) -> None:
-        """Makes this commit the base of later runs, if all of it has passed as it was committed."""
-        if self.is_whole and not os.environ.get("DOHLE_CI_BASE") and self.clean_commit and self.clean_commit == self.commit_if_clean():
+        """Makes this commit the base of later runs, if it has passed as it was committed."""
+        if not os.environ.get("DOHLE_CI_BASE") and self.clean_commit and self.clean_commit == commit_if_clean():
             pass_record().parent.mkdir(parents=True, exist_ok=True)
             pass_record().write_text(self.clean_commit)

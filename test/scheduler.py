@@ -32,6 +32,7 @@ class Job:
     after: list[str] = field(default_factory=list)  # Names of jobs; those that are not in the run are ignored.
     cases: list[str] = field(default_factory=list)  # Patterns of the selected cases; empty for all.
     first: bool = False  # Starts before the other jobs of its class, as do the jobs that it waits for.
+    always: bool = False  # CI runs it whatever has changed, as it does the quick ones.
     on_disk: bool = False  # Otherwise its temporary directory is in memory, if there is room.
 
 
@@ -51,9 +52,10 @@ def weighted(schedule: str, name: str, command: list[str]) -> Job:
         fields = line.partition("#")[0].split()
         if fields and fnmatch(name, fields[0]):
             if len(fields) < 4 or fields[3] not in ("fg", "bg"):
-                raise ValueError(f"test/SCHEDULE: expected `pattern seconds cores fg|bg [quick] [disk] [job...]`: {line}")
-            after = [word for word in fields[4:] if word not in ("quick", "disk")]
-            return Job(name, command, float(fields[1]), float(fields[2]), fields[3] == "bg", "quick" in fields, after, on_disk="disk" in fields)
+                raise ValueError(f"test/SCHEDULE: expected `pattern seconds cores fg|bg [quick|always] [disk] [job...]`: {line}")
+            after = [word for word in fields[4:] if word not in ("quick", "always", "disk")]
+            return Job(name, command, float(fields[1]), float(fields[2]), fields[3] == "bg", "quick" in fields, after,
+                       always="always" in fields, on_disk="disk" in fields)
     raise ValueError(f"test/SCHEDULE: no line matches {name}")
 
 

@@ -13,17 +13,8 @@ MAKE = ["make", "-s", f"-j{CORES}"]
 CASE_SECONDS = {"test": 600, "interop": 1200, "soak": 5 * 3600}  # A case may have to build its programs first.
 UNIT_ENVIRONMENT = ["CMOCKA_MESSAGE_OUTPUT=STDOUT", "ASAN_OPTIONS=detect_leaks=1:abort_on_error=0",
                     "UBSAN_OPTIONS=print_stacktrace=1"]
-# CI runs these suites only if their own folder has changed, or a path that starts with one of their inputs. They are soaks too.
-INPUTS = {
-    "test/project/packaging/run-interop": ("packaging/", "examples/", "Makefile", "pyproject.toml", "README.md", "docs/test/", "docs/registry.md",
-                                           "src/cli/testing/", "src/cli/version.h", "tools/link-flags"),
-    "test/project/package/run-interop": ("packaging/", "examples/", "Makefile", "docs/install.md", "docs/container.md",
-                                         "test/lib/debian_root.py", "tools/link-flags"),
-    "test/project/publish/run-interop": ("packaging/", ".github/", "dev", "CHANGELOG.md", "docs/reference/publishing.md"),
-    "test/project/site/run-interop": ("docs/", "examples/", "README.md", "CHANGELOG.md", "SECURITY.md", "tools/doc_site.py", "tools/site/", "bench/figures.md",
-                                      "src/cli/wire/", "src/text/", "schema/messages/", "web/wire.css", "web/wire.js"),
-    "test/sim/clang/run-interop": ("sim/", "src/io/sim/", "Makefile", "test/sim/run-interop"),
-}
+# These are soaks too, so that one command runs them beside the soaks of the same subjects.
+ALSO_SOAKS = [f"test/{name}/run-interop" for name in ("project/packaging", "project/package", "project/publish", "project/site", "sim/clang")]
 
 
 def nearest(word: str, names: list[str]) -> str:
@@ -66,7 +57,7 @@ def suites_of(tier: str) -> list[str]:
     names = [str(path) for path in Path("test").glob(f"**/run-{tier}")]
     if tier == "test":
         names += [str(path.with_suffix("")) for top in ("src", "sim") for path in Path(top).glob("**/*_test.c")]
-    return sorted([*names, *(INPUTS if tier == "soak" else ())])
+    return sorted([*names, *(ALSO_SOAKS if tier == "soak" else ())])
 
 
 def weighted(name: str, command: list[str]) -> Job:

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-from selection import INPUTS, ROOT, nearest, suites_of
+from selection import ROOT, nearest, suites_of
 
 TIERS = ("test", "interop", "soak")
 
@@ -64,9 +64,13 @@ class Table:
             for tier, suites in row.items():
                 yield from (f"{path} names {short_name(suite)}, which is no {tier} suite" for suite in suites if suite not in self.known[tier])
 
-    def row_of(self, path: Path) -> Suites:
+    def rows_of(self, path: Path) -> list[Suites]:
+        """Those of the patterns that match the path, and then those of the folders above it."""
         patterns = [pattern for pattern in self.rows if fnmatchcase(str(path), pattern)]
-        return next((self.rows[key] for key in [*patterns, *map(str, path.parents)] if key in self.rows), {})
+        return [self.rows[key] for key in [*patterns, *map(str, path.parents)] if key in self.rows]
+
+    def row_of(self, path: Path) -> Suites:
+        return next(iter(self.rows_of(path)), {})
 
     def suites_in(self, tier: str, folder: Path) -> list[str]:
         return [name for name in self.known[tier] if Path(name).is_relative_to(folder)]
@@ -78,10 +82,17 @@ class Table:
         if path.is_relative_to("test"):
             return self.row_of(path) or self.suites_of_test_file(path)
         units = self.suites_in("test", path) if path.is_dir() else [name for name in self.known["test"] if Path(name).parent == path.parent]
-        # What CI reruns after a change of this path is relevant too.
-        dependents = [name for name, inputs in INPUTS.items() if f"{path}/".startswith(inputs)]
-        implied = {"test": units, "interop": dependents, "soak": []}
-        return {tier: list(dict.fromkeys(implied[tier] + self.row_of(path).get(tier, []))) for tier in TIERS}
+        return {tier: list(dict.fromkeys((units if tier == "test" else []) + self.row_of(path).get(tier, []))) for tier in TIERS}
+
+    def covering(self, path: Path) -> set[str]:
+        """What CI runs after a change of this file, which may be gone: its suites, and those of every row above it."""
+        if path.suffix == ".md" and path.parts[0] in ("src", "sim"):
+            return set()
+        if path.is_relative_to("test"):
+            rows = [self.suites_of_test_file(path), *self.rows_of(path)]
+        else:
+            rows = [self.suites_for(path), *([] if path.name.endswith("_test.c") else self.rows_of(path))]
+        return {suite for row in rows for suites in row.values() for suite in suites}
 
     def suites_of_test_file(self, path: Path) -> Suites:
         """The suites at or below `path`, else those of the nearest suite folder above it."""

@@ -45,8 +45,8 @@ def project_files() -> list[str]:
 
 
 def changed_files() -> list[str]:
-    """Files that are untracked, or differ from where this branch left its upstream (else main). None in a fresh clone or without git."""
-    base = git("merge-base", "HEAD", "@{upstream}") or git("merge-base", "HEAD", "main") or "HEAD"
+    """Files that are untracked, or differ from DOHLE_LINT_BASE, else from where this branch left its upstream or main."""
+    base = os.environ.get("DOHLE_LINT_BASE") or git("merge-base", "HEAD", "@{upstream}") or git("merge-base", "HEAD", "main") or "HEAD"
     listed = (git("diff", "-z", "--name-only", base.strip(), "--") or "") + (git("ls-files", "-zo", "--exclude-standard") or "")
     present = project_files()
     changed = set(listed.split("\0")).intersection(present)

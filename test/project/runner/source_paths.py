@@ -85,7 +85,8 @@ def test_sources_do_not_hide_the_names_of_suites():
 
 def test_sources_name_their_interop_and_soak_suites():
     message = refusal(selected, "packaging/helm/dohle")
-    assert "./dev soak project/helm" in message and "./dev interop project/packaging" in message, message
+    assert "./dev soak project/helm" in message, message
+    assert "./dev interop project/lifetime" in refusal(selected, "packaging/go")
     assert selected("packaging/helm/dohle", tier="soak") == {"test/project/helm/run-soak": []}
     both = sources.Expansion("test", ["packaging/helm", "src/core/transaction"], ROOT)
     assert "test/node/transactions/run-test" in both.names
