@@ -20,7 +20,7 @@ def record_logins(name: str) -> None:
         node = cluster.start()[1]
         wait_for_consoles([node])
         check_dohle("user", "set", "bob", "-m", "SCRAM-SHA-256", "-b", node.address, *ADMIN, input=PASSWORD)
-        fixture_files.is_since(name, "0.7.0") and check_dohle("user", "import", "-", "-b", node.address, *ADMIN, input=sasl.EXPORTED_USER)
+        check_dohle("user", "import", "-", "-b", node.address, *ADMIN, input=sasl.EXPORTED_USER)
         cluster.settle()
         sessions, ended = {"bob": log_in(node, "bob", "SCRAM-SHA-256")}, log_in(node, "admin")
         padding = {"ResourceType": 3, "ResourceName": "after-the-login".ljust(5000, "x"), "Principal": "User:guest", "Host": "*", "Operation": 8, "PermissionType": 3}
