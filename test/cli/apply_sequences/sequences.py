@@ -19,8 +19,6 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule, run_state_machine_as_test
 from model import EXCLUDED, PREFIX, Contents, Files, Topic, after_apply, after_start, extras
 
-# An earlier release lacks the options for a user's ACLs and the key "exclude", and is tested without them.
-HAS_OWNED_USERS = "user-acls" in check_dohle("help", "apply").stdout
 NAMES = [f"{PREFIX}orders", f"{PREFIX}prices", f"{EXCLUDED}orders", "mail"]
 TOPICS, USERS = st.sampled_from(NAMES), st.sampled_from(["alice", "bob"])
 FIRST_TOPICS = st.sampled_from(NAMES[:2])
@@ -29,7 +27,7 @@ ACLS = st.tuples(USERS, st.sampled_from(["allow", "allow", "deny"]), st.sampled_
 RATES, PASSWORDS = st.sampled_from([1000000, 2000000, None]), st.sampled_from([*outside.PASSWORDS, None])
 RECORDS = st.lists(st.sampled_from(["coffee", "milk", "tea"]), unique=True, max_size=2).map(sorted)
 POSITIONS = st.integers(0, 7)
-OPTIONS = st.sets(st.sampled_from(["topics", "configs", "acls", *["user-acls"] * HAS_OWNED_USERS, "--set-passwords"]), max_size=3).map(sorted)
+OPTIONS = st.sets(st.sampled_from(["topics", "configs", "acls", "user-acls", "--set-passwords"]), max_size=3).map(sorted)
 
 
 def step(name, *arguments):
@@ -38,7 +36,7 @@ def step(name, *arguments):
 
 CHANGES = [step("toggle_topic", TOPICS), step("grow", TOPICS, st.integers(1, 3)), step("set_config", TOPICS, CONFIGS), step("add_acl", ACLS),
            step("remove_acl", POSITIONS), step("set_password", USERS, PASSWORDS), step("set_quota", USERS, RATES)]
-EDITS = st.one_of(*CHANGES, step("set_records", TOPICS, RECORDS), step("toggle", st.sampled_from(["uses_strimzi", *["excludes"] * HAS_OWNED_USERS])),
+EDITS = st.one_of(*CHANGES, step("set_records", TOPICS, RECORDS), step("toggle", st.sampled_from(["uses_strimzi", "excludes"])),
                   step("lose_topics"))
 USUAL_EDITS = st.one_of(step("grow", FIRST_TOPICS, st.integers(1, 5)), step("set_config", FIRST_TOPICS, CONFIGS), step("add_acl", ACLS), step("remove_acl", POSITIONS))
 BY_HAND = st.one_of(*CHANGES, step("write", TOPICS))

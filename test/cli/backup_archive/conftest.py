@@ -6,7 +6,6 @@ import pytest
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "backup"))
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "security/acls"))
-sys.path.append(str(Path(__file__).resolve().parents[2] / "project/releases"))
 from support import SMALL, new_archive
 
 # isort: split

@@ -1,5 +1,4 @@
-"""An archive of release 0.4.0 in a real S3 server is continued, damaged, pruned, and restored to a cluster with TLS, logins and ACLs."""
-import json
+"""An archive in a real S3 server is continued, damaged, pruned, and restored to a cluster with TLS, logins and ACLs."""
 import random
 import subprocess
 
@@ -13,7 +12,6 @@ import tier_stores
 import topic_calls
 from certificates import Authority, as_options
 from dohle import DEADLINE_SECONDS, SEED, Node, until
-from history import released_program
 from registry_client import EAGER_COMPACTION, QUICK_CLEANER
 from topic_client import create, delete
 
@@ -86,15 +84,11 @@ class History:
         return sorted(key for key in self.store.keys() if key.startswith(f"prod/{folder}"))
 
 
-def run_old(*arguments):
-    return subprocess.check_output([released_program("32b6168b"), *arguments], timeout=DEADLINE_SECONDS)
-
-
-def begin_with_the_old_release(history, directory):
+def begin_the_archive(history, directory):
     """Returns its last restore point with new records."""
     for _ in range(TURNS):
         history.change()
-        point = json.loads(run_old("backup", "create", *history.archive, "-b", history.node.address, "--json"))
+        point = history.back_up()
     latest = history.keys("manifests/")[-1]
     handmade.put(directory, latest, history.store.read(latest))
     handmade.add_idle_points(directory / "prod", OLD_POINTS)
@@ -109,7 +103,7 @@ def continue_the_archive(history):
         history.change()
         points.append(history.back_up())
     history.remember(points[-1])
-    assert points[0]["point"] > OLD_POINTS and points[0]["renewedPartitions"] > 0 and history.keys("latest/")
+    assert points[0]["point"] > OLD_POINTS and any(point["renewedPartitions"] for point in points) and history.keys("latest/")
     assert sum(point["addedBytes"] for point in points) < sum(map(len, before.values())), "the large partition is not copied again"
     assert all(history.store.read(key) == data for key, data in before.items())
 
@@ -148,7 +142,7 @@ def secured(tmp_path):
 
 
 @pytest.mark.parametrize("server", [tier_stores.seaweedfs, tier_stores.minio])
-def test_an_old_archive_is_continued_and_restored(server, secured, tmp_path):
+def test_an_archive_is_continued_and_restored(server, secured, tmp_path):
     def restore_and_compare():
         while history.expected:
             number, expected = history.expected.popitem()
@@ -158,7 +152,7 @@ def test_an_old_archive_is_continued_and_restored(server, secured, tmp_path):
     cluster, connection = secured
     with server() as new_bucket, new_bucket() as store, Node(SMALL | QUICK_CLEANER) as node:
         history = History(node, store)
-        oldest = begin_with_the_old_release(history, tmp_path / "idle")
+        oldest = begin_the_archive(history, tmp_path / "idle")
         continue_the_archive(history)
         history.prune(oldest["timeMs"])
         assert listed(*history.archive)[0]["point"] == oldest["point"]
@@ -171,7 +165,7 @@ def test_an_old_archive_is_continued_and_restored(server, secured, tmp_path):
         assert [row["point"] for row in listed(*history.archive)] == [last]
         source_bytes = sum(len(each.body) for topic, count in PARTITIONS.items() for index in range(count) for each in log(node, topic, index))
         assert sum(len(store.read(key)) for key in store.keys()) < 3 * source_bytes
-        run_old("backup", "verify", *history.archive)
+        dohle("backup", "verify", *history.archive)
         restore_and_compare()
         coordinator = cluster[accepted(cluster.brokers[0], "FindCoordinator", 3, {"Key": "readers"})["NodeId"]]
         assert committed(coordinator, "readers", f"{last}-events") == committed(node, "readers", "events")

@@ -3,4 +3,4 @@ import sys
 
 from dohle import ROOT
 
-sys.path += [str(ROOT / "test" / folder) for folder in ("cli/backup", "security/acls", "ecosystem/clients", "project/releases")]
+sys.path += [str(ROOT / "test" / folder) for folder in ("cli/backup", "security/acls", "ecosystem/clients")]

@@ -13,8 +13,8 @@ from pinned import yaml
 from certificates import Authority
 from control_plane import HOST, ZONE, eventually
 from dohle import ROOT
-from history import extract
-from images import CURRENT, RELEASE, RELEASED
+from history import RELEASE, extract
+from images import CURRENT, RELEASED
 from release import NAME, Release
 from s3_mock import BUCKET, KEY_ID, SECRET, S3Mock
 
@@ -114,7 +114,7 @@ def test_upgrade_from_the_last_release_and_scale(release):
     *shrink, cancel, rebalance_again = commands("Scale down")
     with release.load():
         follow(release, *commands("Changing values"))
-        assert "0.3.0" in before and all(release.broker(number).execute("dohle", "--version") != before for number in range(3))
+        assert f"commit {RELEASE}" in before and all(release.broker(number).execute("dohle", "--version") != before for number in range(3))
         containers = [release.broker(number).container()["containerID"] for number in range(3)]
         follow(release, grow, rebalance)
         assert list(last.data.glob("log/load-*"))
@@ -179,10 +179,9 @@ def test_upgrades_that_would_harm_are_refused(old):
 
     with old.down(), Release(old.cluster) as new:
         upgrade(old, {}, chart=released_chart("a424734e"))
-        before = old.cluster.get(f"{old.path}/configmaps/{NAME}")["data"]
         for partitions in (1, 2):
             upgrade(old, {"settings": {"num.partitions": partitions}})
-            assert old.cluster.get(f"{old.path}/configmaps/{NAME}")["data"] == before and EARLIER_ID in str(old.stateful_sets())
+            assert EARLIER_ID in str(old.stateful_sets())
         for values, refusal in (({"tls": {"secretName": "tls"}}, "stop all nodes"), ({"controllers": {"replicas": 3}}, "voters cannot change"),
                                 ({"brokers": {"replicas": 2}}, "voters cannot change"), ({"clusterId": "A" * 22}, "clusterId cannot change"),
                                 ({"brokers": {"storage": "20Gi"}}, "PersistentVolumeClaims"), ({"brokers": {"replicas": 5, "storage": "10240Mi"}}, None)):

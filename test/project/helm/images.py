@@ -9,10 +9,9 @@ from pathlib import Path
 import debian_root
 from debian_root import run
 from dohle import DOHLE, ROOT
-from history import extract, released_program
+from history import RELEASE, extract, released_program
 
-RELEASE = "03f90562"
-CURRENT, RELEASED, SANDBOX = "localhost/dohle:current", "localhost/dohle:0.3.0", "localhost/sandbox:1"
+CURRENT, RELEASED, SANDBOX = "localhost/dohle:current", "localhost/dohle:released", "localhost/sandbox:1"
 
 
 def current_files(tree: Path, work: Path) -> None:
@@ -28,7 +27,7 @@ def released_files(tree: Path, work: Path) -> None:
     """The release's program and entry point, as a layer over the current image."""
     extract(RELEASE, work, "packaging/container")
     shutil.copytree(work / "packaging/container", tree / "etc/kafka/docker")
-    run("install", "-D", released_program(RELEASE), tree / "usr/bin/dohle")
+    run("install", "-D", released_program(), tree / "usr/bin/dohle")
 
 
 def configuration() -> dict[str, object]:

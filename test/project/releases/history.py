@@ -1,4 +1,4 @@
-"""Released commits from git history: their programs, and their tests in a tree with today's product."""
+"""The newest release, from the git history: its program, and its tests in a tree with today's product."""
 import contextlib
 import os
 import shutil
@@ -9,6 +9,7 @@ from pathlib import Path
 
 from dohle import ROOT, Skip, build_lock
 
+RELEASE = "bfcd1176"  # 0.7.0
 CACHE = ROOT / "build/releases"
 
 
@@ -19,13 +20,13 @@ def extract(commit: str, directory: Path, *paths: str) -> None:
     subprocess.run(["tar", "-x", "-C", directory], input=archive, check=True)
 
 
-def released_program(commit: str) -> str:
+def released_program() -> str:
     """Builds the release once, without optimization unless OPT is set, and returns the path of its program."""
-    program, source = CACHE / f"dohle-{commit}", CACHE / commit
-    with build_lock(f"release-{commit}"):
+    program, source = CACHE / f"dohle-{RELEASE}", CACHE / RELEASE
+    with build_lock(f"release-{RELEASE}"):
         if not program.exists():
             source.mkdir(parents=True, exist_ok=True)
-            extract(commit, source)
+            extract(RELEASE, source)
             subprocess.run(["nice", "make", "-s", f"-j{os.cpu_count()}", "-C", source, f"OPT={os.environ.get('OPT', '-O0')}", "build/dohle"],
                            check=True)
             (source / "build/dohle").rename(program)
@@ -34,11 +35,11 @@ def released_program(commit: str) -> str:
 
 
 @contextlib.contextmanager
-def mixed_tree(commit: str, *folders: str) -> Iterator[Path]:
-    """A temporary checkout: the folders from the commit, and symbolic links to the rest of this one, with its build."""
-    with tempfile.TemporaryDirectory(prefix=f"dohle-{commit}-") as name:
+def mixed_tree(*folders: str) -> Iterator[Path]:
+    """A temporary checkout: the folders from the release, and symbolic links to the rest of this one, with its build."""
+    with tempfile.TemporaryDirectory(prefix=f"dohle-{RELEASE}-") as name:
         tree = Path(name)
-        extract(commit, tree, *folders)
+        extract(RELEASE, tree, *folders)
         for entry in ROOT.iterdir():
             if entry.name not in folders:
                 (tree / entry.name).symlink_to(entry)

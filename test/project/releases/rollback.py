@@ -48,9 +48,9 @@ def upgrade(cluster: Cluster, load: Load) -> None:
         load.wait_for_progress()
 
 
-def after_crashes(commit: str) -> None:
+def rollback_after_crashes() -> None:
     """The controller goes last in both directions, so each release's controller serves the other's brokers."""
-    released = released_program(commit)
+    released = released_program()
     with Cluster(controllers=["dohle"], brokers=["dohle"] * 3, dynamic=True, settings=SETTINGS) as cluster, contextlib.ExitStack() as stack:
         with starting(released):
             cluster.start()

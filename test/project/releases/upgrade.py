@@ -114,8 +114,8 @@ def there_and_back(released: str, bootstrap: str, replace: Callable[[Load], None
     assert TOPIC_CONFIG.partition("=")[2] in run(released, "topic", "describe", "load", "--json", "-b", bootstrap)
 
 
-def single_node(commit: str) -> None:
-    released, node = released_program(commit), Node({"group.initial.rebalance.delay.ms": 0})
+def single_node_upgrade() -> None:
+    released, node = released_program(), Node({"group.initial.rebalance.delay.ms": 0})
 
     def replace(load: Load) -> None:
         assert node.stop() == 0, node.said()
@@ -130,8 +130,8 @@ def single_node(commit: str) -> None:
         run(DOHLE, "log", "check", node.directory)
 
 
-def rolling(commit: str) -> None:
-    released = released_program(commit)
+def rolling_upgrade() -> None:
+    released = released_program()
     settings = {"default.replication.factor": 3, "min.insync.replicas": 2}
     with Cluster(combined=["dohle"] * 3, dynamic=True, settings=settings) as cluster:
         transactions: list[str] = []

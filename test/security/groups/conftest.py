@@ -1,6 +1,6 @@
-"""The cases use the cluster and the table of security/acls, and the programs of earlier releases."""
+"""The cases use the cluster and the table of security/acls."""
 import sys
 
 from dohle import ROOT
 
-sys.path += [str(ROOT / "test" / folder) for folder in ("security/acls", "project/releases")]
+sys.path.append(str(ROOT / "test/security/acls"))

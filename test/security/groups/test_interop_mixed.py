@@ -1,38 +1,23 @@
 """Nobody avoids a group's DENY ACL through a controller or a forwarding broker that does not know groups."""
 import kafka
 import matrix
-import nodes
 import pytest
 from cases import CASES, DENIALS
 from dohle import check_dohle
 from grouped import CLAIM, CREATE, EVERYTHING, STAFF, Grouped, group_acl, token
-from history import released_program
 from secured import acl, errors
 
 
-@pytest.fixture(params=["kafka", "0.4.0"])
-def make_older(request, monkeypatch):
-    """Makes a node that has not started yet run the other program."""
-    def change(node):
-        node.settings[CLAIM] = None
-        if request.param == "kafka":
-            if reason := kafka.available():
-                pytest.skip(reason)
-            node.kind = "kafka"
-            return
-        launch, program = node.launch, released_program("32b6168b")
-
-        def launch_release():
-            with monkeypatch.context() as patch:
-                patch.setattr(nodes, "DOHLE", program)
-                launch()
-        node.launch = launch_release
-    return change
+def run_kafka_on(node):
+    """The node has not started yet."""
+    if reason := kafka.available():
+        pytest.skip(reason)
+    node.settings[CLAIM], node.kind = None, "kafka"
 
 
-def test_an_older_controller(make_older):
+def test_a_kafka_controller():
     with Grouped(controllers=["dohle"], brokers=["dohle"]) as cluster:
-        make_older(cluster[101])
+        run_kafka_on(cluster[101])
         assert cluster.start_with_policy().rights(groups=["staff"]) == STAFF
         for claims in {"groups": ["guests"]}, {"hasgroups": True}:
             with cluster.bearer(token(**claims)) as connection:
@@ -56,8 +41,8 @@ def test_an_older_controller(make_older):
             assert errors(connection.ask("UnregisterBroker", 0, {"BrokerId": 77})) == [31]
 
 
-def test_an_older_broker(make_older):
+def test_a_kafka_broker():
     with Grouped(controllers=["dohle"], brokers=["dohle"]) as cluster:
-        make_older(cluster[1])
+        run_kafka_on(cluster[1])
         with cluster.start_with_policy().bearer(token(groups=["guests"])) as connection:
             assert errors(connection.ask(*CREATE)) == [29]

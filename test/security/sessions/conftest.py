@@ -1,6 +1,6 @@
-"""This suite uses the helpers of four others."""
+"""This suite uses the helpers of three others."""
 import sys
 
 from dohle import ROOT
 
-sys.path += [str(ROOT / "test" / folder) for folder in ("cluster/console", "security/provider", "project/releases", "cli/backup")]
+sys.path += [str(ROOT / "test" / folder) for folder in ("cluster/console", "security/provider", "cli/backup")]
