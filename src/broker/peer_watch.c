@@ -105,7 +105,7 @@ void peer_watch_send(struct peer_watch *watch,
     }
     struct net_client_options options = {
         .endpoint = *to,
-        .client_id = "dohle-coordinator", /* Older releases exempt it from connection limits too. */
+        .client_id = "dohle-coordinator", /* Exempt from connection limits. */
         .connect_timeout_ms = watch->timeout_ms,
         .connect_timeout_max_ms = 2 * watch->timeout_ms,
         .backoff_ms = 1,

@@ -31,12 +31,6 @@ struct problem_report problem_report_of(enum problem problem, const char *detail
                                    .detail = view_of_string(detail)};
 }
 
-bool problem_controllers_are_listed(struct view tags)
-{
-    struct problem_list list;
-    return problem_list_read(tags, &list) && list.has_controllers;
-}
-
 bool problem_controllers_include(struct view tags, int32_t id)
 {
     struct problem_list list;

@@ -53,8 +53,7 @@ struct problem_sink {
     void (*add)(struct problem_sink *sink, const struct problem_report *report);
 };
 
-/* Whether the `tags` of a response have the list of controllers, and whether it has this node. */
-bool problem_controllers_are_listed(struct view tags);
+/* Whether the list of controllers in the `tags` of a response has this node. */
 bool problem_controllers_include(struct view tags, int32_t id);
 
 /* The `tags` of a partition, in `arena`. Null: out of memory. */

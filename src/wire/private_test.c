@@ -174,14 +174,13 @@ static void replication_values_have_the_released_bytes(void **state)
                                    .local_start = 9,
                                    .eligible = 10,
                                    .scrub_left_bytes = 11,
-                                   .heals = true,
                                    .healed_ranges = 12,
                                    .has_unaccepted_loss = true,
                                    .is_unidentified = true},
           "a44e53 01 00000002 0000000000000003 0000000000000004 0000000000000005 "
           "0000000000000006 0000000000000007 0000000000000008 0000000000000009 "
           "000000000000000a 000000000000000b 0000000c 01 01",
-          "69 81+");
+          "81+");
     check(
         &wire_private_heal_peer,
         &(struct heal_peer){
@@ -252,8 +251,8 @@ static void reports_have_the_released_bytes(void **state)
               .client_id = VIEW("b")
     },
           "ac02 02 07 01020304050607 0161 0162 00", "16+");
-    check(&wire_private_problem_list, &(struct problem_list){true, 1, VIEW("abcd")},
-          "ae4e08 00000001 61626364", "0 4+");
+    check(&wire_private_problem_list, &(struct problem_list){1, VIEW("abcd")},
+          "ae4e08 00000001 61626364", "4+");
     check(&wire_private_listed_controller_item, &(struct listed_controller){1}, "00000001", "4+");
     check(&wire_private_problem_entry,
           &(struct problem_entry){.severity = 1, .name = VIEW("a"), .detail = VIEW("b")},
@@ -327,8 +326,6 @@ static void a_shorter_value_says_what_it_lacks(void **state)
     struct stored_stamp stamp;
     assert_true(stored_stamp_read(unhex("944e08 0100000000 ffffff", bytes), &stamp) &&
                 !stamp.has_crc && stamp.content_crc == 0);
-    struct problem_list list;
-    assert_true(problem_list_read(unhex("ae4e00", bytes), &list) && !list.has_controllers);
     assert_true(view_equal(PROBLEM_LIST_REQUEST, unhex("ae4e00", bytes)));
 }
 

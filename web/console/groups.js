@@ -134,6 +134,6 @@ export async function group(page) {
     const ids = members.rows.map((m) => m.id);
     const reading = await call("group-timeline", { group: id, ids, broker: entry.coordinator });
     if (reading.events) return { now: reading.now, marks: memberMarks(reading, ids) };
-    return `The coordinator, broker ${entry.coordinator}, does not report heartbeats. It runs Apache Kafka or an older Dohle.`;
+    return `The coordinator, broker ${entry.coordinator}, does not report heartbeats. It runs Apache Kafka.`;
   });
 }

@@ -217,27 +217,6 @@ static void list_online(struct repair_run *run, const struct survey_partition *p
                 run, NULL,
                 "Stop broker %d, and run `dohle repair --node-config FILE` on its machine. Remove the cause that its log names, and start it. Nothing is lost.",
                 copy->broker);
-        } else if (copy->hole_end > 0 && !copy->heals) {
-            struct repair_text choice = {""};
-            add(&choice, "--refetch --broker %d", copy->broker);
-            findings_about(run, partition->topic, partition->state->partition_index);
-            findings_name(run, PROBLEM_REPLICA_DAMAGED);
-            findings_problem(run,
-                             "%s is missing segments between offsets %lld and %lld on broker %d.",
-                             repair_name_of(partition).bytes, (long long)copy->hole_start,
-                             (long long)copy->hole_end - 1, copy->broker);
-            findings_fact(run,
-                          "Unless the topic was compacted once, consumers skip records there.");
-            findings_choice(
-                run, NULL,
-                "If the files still exist, stop the broker, put them back, and start it.");
-            if (partition->count > 1)
-                findings_choice(run, repair_arguments_of(partition, choice.bytes).bytes,
-                                "If another replica has them, fetch this one again:");
-            if (partition->count > 1 && copy->broker == partition->state->leader_id)
-                findings_choice(
-                    run, repair_arguments_of(partition, "--accept-loss").bytes,
-                    "If the topic is tiered, nothing is copied from there on. If no replica has those offsets, let copying go on:");
         }
     }
 }

@@ -105,7 +105,7 @@ void repair_each_set_aside(struct repair_run *run,
         else if (broker->reached)
             findings_note(
                 run,
-                "Broker %d is Apache Kafka or an earlier release, so its damaged logs and set-aside records are not covered.",
+                "Broker %d is Apache Kafka, so its damaged logs and set-aside records are not covered.",
                 broker->id);
         else
             list_silent_broker(run, survey->talk, broker->id);

@@ -61,11 +61,6 @@ static bool ask_brokers(struct repair_run *run,
             coverage_add_down_broker(&run->coverage, id);
             continue;
         }
-        if (!problem_list_present(response->tags))
-            findings_note(
-                run,
-                "Broker %d runs an earlier release, so its disks and its tiered storage are not covered.",
-                id);
         if (!cluster_problems_add_response(survey->talk, list, id, response)) return false;
     }
     return true;

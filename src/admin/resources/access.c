@@ -50,7 +50,7 @@ bool access_read_login(struct talk *talk, struct access_login *out)
         fact(response->results.items, ACL_CALLER_GROUPS_KEY).null) {
         talk_report(
             talk, TALK_ERROR,
-            "the broker does not report logins, because it runs Kafka, or Dohle 0.5.0 or older");
+            "the broker does not report logins, because it runs Apache Kafka");
         return false;
     }
     const facts *result = response->results.items;

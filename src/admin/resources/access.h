@@ -37,7 +37,7 @@ struct access_settings {
     struct access_names super_users;
 };
 
-/* Reports nothing. Kafka and older releases leave some or all of it unknown. */
+/* Reports nothing. Kafka leaves some or all of it unknown. */
 struct access_settings access_read_settings(struct talk *talk);
 bool access_is_super_user(const struct access_settings *settings, struct view principal);
 

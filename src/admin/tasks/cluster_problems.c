@@ -73,11 +73,6 @@ bool cluster_problems_add_response(struct talk *talk,
         coverage_add_other_server(list->coverage, broker);
         return true;
     }
-    if (!problem_controllers_are_listed(response->tags))
-        coverage_add_gap(
-            list->coverage,
-            "records lost at the start or end of a log on broker %d, which runs an earlier release",
-            broker);
     struct cluster_roles *roles = talk_get(talk, sizeof(*roles));
     if (roles == NULL) return false;
     *roles = (struct cluster_roles){list->roles, response->tags};

@@ -38,7 +38,7 @@ void coverage_add_other_server(struct coverage *coverage, int32_t id)
 {
     coverage_add_gap(
         coverage,
-        "damaged records and tiered storage on broker %d, which runs Apache Kafka or an earlier release",
+        "damaged records and tiered storage on broker %d, which runs Apache Kafka",
         id);
 }
 

@@ -93,8 +93,7 @@ static void set_error(struct offset_rows *rows, struct view topic, int32_t parti
 }
 
 /* The partition's leader epoch if it is a read-only copy, or else -1. A mirror keeps an offset that
- * has this epoch. The broker does not add it for us, since we look like a mirror of release 0.4.0.
- */
+ * has this epoch. A broker of release 0.7.0 does not add it to a command's commits. */
 static int32_t epoch_of_copy(const struct talk *talk, const struct offset_row *row)
 {
     const partition_metadata *found = talk_find_partition(talk, row->topic, row->partition);

@@ -151,21 +151,6 @@ static bool share_times(struct mirror_checkpoints *all, struct arena *arena)
     return true;
 }
 
-/* A mirror of release 0.4.0 writes no state, and leaves idle checkpoints alone. So when it has
- * taken over a set, the states that remain there are obsolete. */
-static void forget_obsolete_states(struct mirror_checkpoints *all)
-{
-    struct mirror_checkpoint latest = {0};
-    for (uint32_t t = 0; t < all->topic_count; t++)
-        if (all->topics[t].state.mirror_id == 0 &&
-            all->topics[t].partitions->own_ms > latest.own_ms)
-            latest = *all->topics[t].partitions;
-    for (uint32_t t = 0; latest.set != 0 && t < all->topic_count; t++)
-        if (all->topics[t].partitions->set == latest.set &&
-            all->topics[t].partitions->own_ms < latest.own_ms)
-            all->topics[t].state = (struct mirror_topic_state){0};
-}
-
 static int compare_names(const void *a, const void *b)
 {
     return view_compare(((const struct topic_checkpoints *)a)->name,
@@ -212,7 +197,6 @@ bool mirror_checkpoints_parse(const struct talk *talk,
         out->reports[i].options = view_copy(arena, out->reports[i].options);
     }
     sort_items(out->topics, out->topic_count, sizeof(*out->topics), compare_names);
-    forget_obsolete_states(out);
     return share_times(out, arena) && !arena->failed;
 }
 

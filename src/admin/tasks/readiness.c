@@ -11,7 +11,6 @@
 
 #define TOPIC_RESOURCE  2
 #define CLOCK_SKEW_MS   60000 /* A time that is further in the future is unknown. */
-#define OLD_INTERVAL_MS 60000 /* Release 0.4.0 does not store its interval. */
 #define COORDINATOR_MS  5000
 
 const char *readiness_part_name(enum readiness_part part)
@@ -142,9 +141,8 @@ struct readiness_topic readiness_of_copy(const struct talk *talk, const struct r
     if (copy->state.condition == CONDITION_SOURCE_DELETED) {
         records_ms = report->surveyed_ms;
     } else if (copy->state.mirror_id == 0) {
-        /* Release 0.4.0 copies the group offsets together with the records. */
+        /* A checkpoint of release 0.4.0 has no state, and its time covers the group offsets. */
         topic.copied_ms[READINESS_GROUPS] = copy->synced_ms;
-        topic.interval_ms = OLD_INTERVAL_MS;
     } else {
         bool was_included =
             copy->state.followed_ms > 0 && copy->state.followed_ms <= report->groups_ms;

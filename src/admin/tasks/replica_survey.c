@@ -362,8 +362,7 @@ bool survey_act_on_all(const struct survey *survey,
     /* Any other broker would take the request for a move. */
     if (broker == NULL || broker->report == NULL) {
         talk_report(talk, TALK_ERROR,
-                    "broker %d is down, or is Apache Kafka or an earlier release, which `dohle "
-                    "repair` does not cover",
+                    "broker %d is down, or is Apache Kafka, which `dohle repair` does not cover",
                     target->broker);
         return false;
     }

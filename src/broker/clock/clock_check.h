@@ -5,8 +5,8 @@
  * confirmed time then advances with the monotonic clock, so no other node has to stay up. The next
  * round starts only when the wall clock has jumped.
  *
- * Brokers give their time in ApiVersions (gen/tags/wall_clock.h), except those of Apache Kafka and
- * of earlier releases. Every controller gives it in DescribeQuorum, as the leader's last fetch
+ * Brokers give their time in ApiVersions (gen/tags/wall_clock.h), except those of Apache Kafka.
+ * Every controller gives it in DescribeQuorum, as the leader's last fetch
  * time.
  *
  * Thread: the first shard's, unless stated otherwise. */

@@ -97,7 +97,7 @@ static enum replica_step epoch_step(struct replica_item *base)
     const struct replica *replica = base->wait.replica;
     uint8_t scrub;
     if (log_position_request_present(item->in->tags)) {
-        /* With the error, earlier releases ignore the position. */
+        /* The error says that the position may be a deleted topic's. */
         if (replica_is_unidentified(replica)) item->out->error_code = KAFKA_KAFKA_STORAGE_ERROR;
         struct log_position position = replica_position(replica);
         uint8_t *tags = broker_array(base->request, LOG_POSITION_TAGS_BYTES, 1);

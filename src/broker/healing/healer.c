@@ -404,7 +404,7 @@ static void note_failure(struct healer *healer,
         source->state == SOURCE_FAILED || unready || healer->patch.corrupt;
     if (source->state != SOURCE_DOWN && !unready) return;
     healer->search.replica_down = true;
-    /* Otherwise the replicas would differ once it returns. Release 0.3.0 gave a hole up at once. */
+    /* Otherwise the replicas would differ once it returns. */
     healer->search.must_wait |=
         range->place == LOG_LOSS_CORRUPT &&
         !image_ids_have(image_list(replica_metadata(replica), IMAGE_REMOVING), source->broker);

@@ -130,7 +130,7 @@ static void ask_remote(struct source *source, struct replica *replica, int64_t o
 
 /* ---- copies that are set aside --------------------------------------------------------------- */
 
-/* Apache Kafka and earlier releases do not serve theirs. */
+/* Apache Kafka does not serve its own. */
 static void searched(struct rpc_call *call, enum kafka_error error, const void *message)
 {
     struct source *source = container_of(call, struct source, call);

@@ -61,7 +61,7 @@ static struct view list_controllers(const struct node *node, struct arena *arena
         int32_t id = ((const struct image_node *)object)->id;
         if (image_broker(node->image, id) == NULL) ids[count++].id = id;
     }
-    struct problem_list list = {true, count, listed_controller_list(arena, ids, count)};
+    struct problem_list list = {count, listed_controller_list(arena, ids, count)};
     return problem_list_encode(arena, &list);
 }
 

@@ -26,8 +26,8 @@ const char *store_explain(int16_t error, bool *final)
         return "is denied to this broker; give the brokers' principal Read and Write on it";
     case KAFKA_INVALID_RECORD:
     case KAFKA_UNSUPPORTED_VERSION:
-        return "is led by a broker that cannot guard its ids (Apache Kafka, or an older Dohle), or "
-               "refuses the record's timestamp; move the partition to current Dohle nodes";
+        return "is led by a broker that cannot guard its ids (Apache Kafka), or "
+               "refuses the record's timestamp; move the partition to Dohle nodes";
     case KAFKA_CORRUPT_MESSAGE: return "has a corrupt batch; run `dohle repair`";
     default: *final = false;
     }

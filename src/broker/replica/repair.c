@@ -119,7 +119,7 @@ bool repair_leader_has_records(const struct replica *replica)
            replica->repair.leader_end >= MAX(survey.end, survey.known_end);
 }
 
-/* Apache Kafka and earlier releases do not say whether their log has a gap. */
+/* Apache Kafka does not say whether its log has a gap. */
 static int64_t complete_end(struct view tags)
 {
     struct replica_copy copy = {0};

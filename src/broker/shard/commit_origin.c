@@ -7,7 +7,6 @@
 #include "gen/offset_commit_request.h"
 #include "gen/tags/mirrored.h"
 #include "gen/txn_offset_commit_request.h"
-#include "net/connection/connection.h"
 
 static const struct image_topic *find_mirror(const struct image *image,
                                              struct view name,
@@ -28,10 +27,7 @@ static void mark(const struct image_topic *topic, int32_t index, int32_t *epoch)
 static void mark_commit(const struct image *image, const struct request *request)
 {
     const struct offset_commit_request *in = request->message;
-    if (mirrored_commit_present(in->tags) ||
-        (in->generation_id_or_member_epoch < 0 &&
-         view_is(connection_software(request->connection), "dohle")))
-        return;
+    if (mirrored_commit_present(in->tags)) return;
     for (int32_t t = 0; t < in->topics.count; t++) {
         const struct offset_commit_request_offset_commit_request_topic *topic =
             &in->topics.items[t];

@@ -1,8 +1,7 @@
 /* commit_origin.h - marks the offsets that consumers commit on a mirror topic.
  *
  * A mirror must not overwrite them. Its own commits have no leader epoch, so all others get one of
- * the copy's range (base/copy_ranges.h). A mirror of release 0.4.0 sends no tag, and only the
- * connection's software name shows it. */
+ * the copy's range (base/copy_ranges.h). */
 #pragma once
 
 #include "core/metadata/image.h"

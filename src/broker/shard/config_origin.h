@@ -1,6 +1,6 @@
 /* config_origin.h - tells the controller that a config tool asks to change a copy's state.
  *
- * The request with which `dohle restore` of release 0.4.0 ends a restore is the same as that of a
+ * The request of `dohle topic alter -u dohle.restore.id` is the same as that of a
  * tool which deletes an unknown config. Only the connection's software name tells them apart. This
  * guards against accidents; the controller checks the permission. */
 #pragma once

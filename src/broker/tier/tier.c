@@ -236,7 +236,7 @@ static bool awaits_marker(struct tier *tier, int32_t replication)
     return true;
 }
 
-/* Any broker's check turns the accepted proposal into the marker. Earlier releases know only the
+/* Any broker's check turns the accepted proposal into the marker. Stamps and copies rely on the
  * marker, so it must not wait until this broker has a segment to copy. First shard only. */
 static void complete_marking(struct tier *tier)
 {

@@ -16,17 +16,6 @@
 
 /* ---- options --------------------------------------------------------------------------------- */
 
-/* Release 168ffa5 read --to-datetime as local time. */
-static void warn_about_zone(struct cli *cli, const char *text, int64_t now_ms, int64_t utc_ms)
-{
-    int64_t local_ms;
-    if (timestamp_parse(text, now_ms, &local_ms) && local_ms != utc_ms)
-        cli_warn(cli,
-                 "--to-datetime %s has no zone and is read as UTC, as in Kafka; for local time, "
-                 "use --to-time",
-                 text);
-}
-
 static enum cli_exit read_time(struct cli *cli, const char *option, struct group_reset *out)
 {
     const char *text = cli_value(cli, option);
@@ -41,7 +30,6 @@ static enum cli_exit read_time(struct cli *cli, const char *option, struct group
         cli_hint(cli, "%s", duration ? "PT30M, P1DT12H" : TIMESTAMP_EXAMPLES);
         return CLI_USAGE;
     }
-    if (utc) warn_about_zone(cli, text, now_ms, out->number);
     if (duration) out->number = MAX(now_ms - out->number, 0);
     if (out->number == TIMESTAMP_EARLIEST) out->kind = GROUP_RESET_EARLIEST;
     if (out->number == TIMESTAMP_LATEST) out->kind = GROUP_RESET_LATEST;

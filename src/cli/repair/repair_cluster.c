@@ -92,16 +92,14 @@ static void accept_loss(struct cluster_run *cluster, const struct survey_partiti
         cluster->offline[cluster->offline_count++] = *partition;
 }
 
-/* An earlier release accepts a hole only on the leader. */
 static void accept_ranges(struct cluster_run *cluster, const struct survey_partition *partition)
 {
     for (uint32_t i = 0; i < partition->count; i++) {
         const struct replica_copy *copy = &partition->copies[i];
         if (copy->hole_end == 0 || copy->condition != COPY_INTACT ||
-            !(copy->heals || copy->broker == partition->state->leader_id) ||
             !act(cluster, partition, REPAIR_ACTION_ACCEPT_LOSS, copy->broker))
             continue;
-        cluster->has_accepted_ranges |= copy->heals;
+        cluster->has_accepted_ranges = true;
         findings_done(
             cluster->run,
             "%s: broker %d gives up the damaged offsets from %lld to %lld that no other copy has",

@@ -159,7 +159,6 @@ static bool put_content(struct archive_destination *to)
     backup_foreach (departed, state.departed)
         if (departed->next_point > to->sequence)
             *BACKUP_ADD(&to->arena, manifest->departed) = *departed;
-    /* Release 0.4.0 decides by this time alone whether it may have missed tombstones. */
     manifest->point_ms = to->point_ms;
     backup_foreach (topic, state.topics)
         if (topic->kept_ms > 0) manifest->point_ms = MIN(manifest->point_ms, topic->kept_ms);
@@ -279,8 +278,7 @@ static bool replace_lost_mark(struct archive *archive, int64_t pruned)
     return false;
 }
 
-/* Release 0.4.0 ignores confirmations, and takes the manifest that sorts last. So an id begins with
- * the time. */
+/* An id begins with the time, so that of two unconfirmed manifests the later writer's counts. */
 static uint64_t new_writer_id(const struct copy_job *job)
 {
     return (uint64_t)copy_wall_ms(job) << (64 - ARCHIVE_ID_TIME_BITS) |

@@ -470,7 +470,7 @@ static const char *configure(struct archive_store *store)
     if (path.size == 0 || strstr(view_string(path), "://") != NULL)
         return "expected a directory or s3://BUCKET/PREFIX";
     if (is_mistyped_url(view_string(path))) {
-        /* Release 0.4.0 creates archives with such names. */
+        /* Release 0.4.0 has created archives with such names. */
         struct view manifests = view_format(&store->arena, "%s/manifests", view_string(path));
         if (access(view_string(manifests), F_OK) != 0)
             return "expected s3://BUCKET/PREFIX; for a directory of this name, put ./ before it";

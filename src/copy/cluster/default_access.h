@@ -8,7 +8,7 @@ struct default_access {
     /* If the brokers differ, the last of these counts. */
     enum default_access_rule {
         DEFAULT_ACCESS_DENY,
-        DEFAULT_ACCESS_UNKNOWN, /* Kafka and releases up to 0.4.0 hide a value that is set. */
+        DEFAULT_ACCESS_UNKNOWN, /* Kafka hides a value that is set. */
         DEFAULT_ACCESS_ALLOW
     } rule;
     struct view caller; /* This command's principal, in the client's arena; or empty. */

@@ -249,8 +249,8 @@ static bool is_due(const struct mirror *mirror)
                                             INSPECTION_INTERVALS * mirror->report.interval_ms;
 }
 
-/* A mirror of an earlier release has not stored its selection, but has itself checked what the
- * source hides of it. */
+/* The selection is not stored if it is too long, or in checkpoints from before release 0.7.0. The
+ * mirror has then itself checked what the source hides of it. */
 static bool knows_selection(const struct mirror *mirror)
 {
     const struct copy_options *options = &mirror->job->options;

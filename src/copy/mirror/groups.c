@@ -116,7 +116,7 @@ static uint64_t hash_group(const struct mirror *mirror, const struct backup_grou
     return hash;
 }
 
-/* 0 in a cluster of release 0.4.0. */
+/* 0 if the partition is unknown, or has no range of a copy. */
 static int32_t epoch_range_of(const struct mirror *mirror, const struct backup_offset *local)
 {
     const partition_metadata *metadata =

@@ -2,9 +2,7 @@
  *
  * A demotion appends their names to the topic's RESTORE_CONFIG, so they last as long as the mirror:
  *
- *   mirror/CLUSTER-ID/TOPIC-ID/keeps/retention.ms,records
- *
- * A mirror of release 0.5.0 takes that for the id of another topic, and leaves the topic alone. */
+ *   mirror/CLUSTER-ID/TOPIC-ID/keeps/retention.ms,records */
 #pragma once
 
 #include "copy/mirror/mirror.h"

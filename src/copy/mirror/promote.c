@@ -207,7 +207,7 @@ static int check_choice(const struct promotion *promotion)
     return copy_fail(mirror->job, "there is no mirror topic to promote; see `%s`", status);
 }
 
-/* A mirror copies group offsets while a topic is missing. After release 0.4.0, only an older
+/* A mirror copies group offsets while a topic is missing. Without stored states, only an older
  * checkpoint shows that a topic was recreated or hidden in the source. */
 void promote_warn_about_groups(struct mirror *mirror, const struct readiness *readiness)
 {

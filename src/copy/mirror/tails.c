@@ -194,7 +194,7 @@ static enum copy_result check_saved(struct brokers *to, const struct backup_topi
     backup_foreach (replica, replicas) {
         if (result != COPY_OK) break;
         if (!replica->position.takes_tail_orders)
-            result = brokers_later(to, "broker %d runs an earlier release", replica->broker);
+            result = brokers_later(to, "broker %d runs Apache Kafka", replica->broker);
         else if ((uint32_t)replica->partition >= saved->partitions.count ||
                  replica->position.end > saved->partitions.items[replica->partition].end)
             result = brokers_later(to, "topic \"%.*s\" has changed since it was saved",

@@ -11,7 +11,7 @@ static int32_t local_epoch(const struct mirror *mirror, struct view topic, int32
     return metadata == NULL ? -1 : metadata->leader_epoch;
 }
 
-/* In a cluster of release 0.4.0, only the checkpoints show it. */
+/* If release 0.4.0 has promoted it, only the checkpoints show that. */
 bool mirror_was_promoted(const struct mirror *mirror, const struct backup_topic *local)
 {
     struct topic_checkpoints stored =

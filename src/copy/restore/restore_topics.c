@@ -77,7 +77,7 @@ static void hint_at_option(struct copy_job *job, int16_t error, struct view mess
         copy_hint(job, "start more brokers, or use --replication-factor N");
     else if (error == KAFKA_INVALID_CONFIG && message.size > 0 &&
              strstr((const char *)backup_copy(&job->arena, message).data, RESTORE_CONFIG) != NULL)
-        copy_hint(job, "this needs a cluster whose nodes all run Dohle 0.4.0 or later");
+        copy_hint(job, "this needs a cluster whose nodes all run Dohle");
     else if (error == KAFKA_INVALID_CONFIG)
         copy_hint(job, RESTORE_CONFIG_HINT);
 }

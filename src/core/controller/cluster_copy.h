@@ -4,7 +4,7 @@
  *   WRITABLE -> MIRRORING -> PROMOTING -> WRITABLE
  *   WRITABLE -> RESTORING -> WRITABLE
  *
- * It writes only Kafka's records, so Kafka and earlier releases can read the metadata. */
+ * It writes only Kafka's records, so Kafka can read the metadata. */
 #pragma once
 
 #include "core/controller/change.h"

@@ -26,7 +26,7 @@ enum step_aside_knowledge {
     PEER_DISK_PENDING,     /* The first request was sent a moment ago. */
     PEER_DISK_UNREACHABLE, /* There is no recent response. */
     PEER_DISK_REPORTED,    /* It is a Dohle broker that knows how replicas step aside. */
-    PEER_DISK_SILENT,      /* Apache Kafka, an older release, or the request was denied. */
+    PEER_DISK_SILENT,      /* Apache Kafka, or the request was denied. */
 };
 
 /* What a broker knows of the directory of another broker's replica. */

@@ -3,7 +3,7 @@
  * A follower gets struct heal_peer too, if the records begin after a hole of the leader, or if it
  * is outside the ISR and the leader has an unaccepted loss.
  *
- * Apache Kafka and earlier releases serve a Fetch with HEAL_FETCH as a consumer's. Pure. */
+ * Apache Kafka serves a Fetch with HEAL_FETCH as a consumer's. Pure. */
 #pragma once
 
 #include "gen/tags/heal_fetch.h"

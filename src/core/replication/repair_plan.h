@@ -34,7 +34,6 @@ struct replica_copy {
     uint32_t healed_ranges;    /* Since an operator last started a scrub of it. */
     bool has_unaccepted_loss;  /* See log/log_unaccepted.h. */
     bool is_unidentified;      /* Its records may belong to a deleted topic of the same name. */
-    bool heals;                /* Its release heals damaged ranges. Set by repair_copy_read(). */
 };
 
 /* The exit that keeps the most records. */

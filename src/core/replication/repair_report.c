@@ -8,7 +8,6 @@ struct view repair_copy_write(struct arena *arena,
     struct replica_report report = {
         .condition = (uint8_t)copy->condition,
         .eligible = eligible,
-        .heals = true,
         .start = copy->start,
         .end = copy->end,
         .hole_start = copy->hole_start,
@@ -23,8 +22,7 @@ struct view repair_copy_write(struct arena *arena,
         .is_unidentified = copy->is_unidentified,
     };
     /* A negative end confirms no record, but readers take it for the largest offset. So it is sent
-     * as an empty log that has lost its oldest records, which followers of all releases distrust.
-     */
+     * as an empty log that has lost its oldest records, which followers distrust. */
     if (copy->end < 0) {
         report.known_start = 0;
         report.start = report.end = 1;
@@ -57,7 +55,6 @@ bool repair_copy_read(struct view tags, struct replica_copy *copy, uint64_t *eli
     copy->healed_ranges = report.healed_ranges;
     copy->has_unaccepted_loss = report.has_unaccepted_loss;
     copy->is_unidentified = report.is_unidentified;
-    copy->heals = report.heals;
     *eligible = report.eligible;
     return true;
 }

@@ -6,7 +6,7 @@
  * log directory. For set-aside records, the topic is the name of the entry in its log directory,
  * and the partition is -1.
  *
- * Apache Kafka and earlier releases ignore the fields, and leave out that of the response. Pure. */
+ * Apache Kafka ignores the fields, and leaves out that of the response. Pure. */
 #pragma once
 
 #include "core/replication/repair_plan.h"

@@ -45,8 +45,8 @@ static enum replacement_wait reason_to_stay(const struct replacement_facts *fact
     return facts->leader == LEADER_IS_UNCONFIRMED ? AWAITS_LEADER : AWAITS_NOTHING;
 }
 
-/* Apache Kafka's controller, and those of releases up to 0.4.0, leave a LOST replica in the ELR
- * until the ISR has grown, which may take this very replica. They do not elect it, so a damaged
+/* Apache Kafka's controller leaves a LOST replica in the ELR
+ * until the ISR has grown, which may take this very replica. It does not elect it, so a damaged
  * one does not wait for that. */
 static bool has_resigned(const struct replacement_facts *facts)
 {

@@ -115,7 +115,7 @@ enum leader_scrub {
     LEADER_SCRUB_RUNNING,
     LEADER_SCRUB_PASSED,
     LEADER_SCRUB_FAILED,      /* The leader's log has damage, or could not be read. */
-    LEADER_SCRUB_UNSUPPORTED, /* Apache Kafka and releases up to 0.4.0 ignore the request. */
+    LEADER_SCRUB_UNSUPPORTED, /* Apache Kafka ignores the request. */
 };
 
 struct disposal_facts {

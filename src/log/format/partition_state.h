@@ -1,6 +1,6 @@
 /* partition_state.h - the file in which a replica keeps the facts that Kafka has no file for.
  *
- * It is in the partition directory, where Apache Kafka and earlier releases ignore it. The first
+ * It is in the partition directory, where Apache Kafka ignores it. The first
  * line is the version, 1. Each other line is a word and two numbers:
  *
  * | Line                 | Meaning                                                           |

@@ -488,7 +488,7 @@ static int open_markers(struct log_directory *directory, enum writer_journal jou
     if (error < 0) return open_failed(directory, error, "remove", LOG_MARK_NAME);
     error = last_writer_inspect(logs->io, directory->path, directory->previous_epoch, &evidence);
     if (error < 0) return open_failed(directory, error, "read the files in", NULL);
-    /* After a rollback, release 0.4.0 would correct the log start offsets by this stale file. */
+    /* Release 0.4.0 has left this file, which nothing reads or updates. */
     (void)io_disk_unlink(logs->io, disk_join(directory->path, ".dohle-start-checksum").text);
     bool has_sync_marker = false;
     error = sync_marker_take(logs->io, directory->path, logs->options.ack == LOG_ACK_SYNC,

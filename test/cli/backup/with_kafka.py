@@ -44,7 +44,7 @@ def kafka_is_a_source_and_takes_the_restored_logs_back():
         assert consumed(standby, "t") == [(3, b"a"), (4, b"committed"), (10, b"new")]
         assert "Apache Kafka, which has no mirror topics" in mirror("demote", standby, source, "--yes", "--set-aside", new_archive(), status=1)
         assert "__dohle_mirror" not in dohle("group", "list", "-b", source.address)
-        assert "Dohle 0.4.0 or later" in restore(archive, source, "-t", "t", "--rename", "t=u", status=1)
+        assert "all run Dohle" in restore(archive, source, "-t", "t", "--rename", "t=u", status=1)
     with Node(SMALL) as node:
         restore(archive, node)
         assert contents(node, "t")[:-1] == expected
