@@ -518,11 +518,10 @@ bool serde_avro_encode(const struct serde_job *job)
     *job->error = e.warning;
     /* Without a path, so that it is printed once. */
     if (e.first_choice != NULL)
-        serde_warn(
-            job->error,
-            "a plain value is stored in the union branch %.80s, although %.80s comes first; "
-            "name the branch, or give `dohle produce` "
-            "--union-branch exact or first",
-            e.exact_choice, e.first_choice);
+        serde_warn(job->error,
+                   "a plain value is stored in the union branch %.80s, although %.80s comes first; "
+                   "name the branch, or give `dohle produce` "
+                   "--union-branch exact or first",
+                   e.exact_choice, e.first_choice);
     return true;
 }

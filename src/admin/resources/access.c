@@ -48,9 +48,8 @@ bool access_read_login(struct talk *talk, struct access_login *out)
     }
     if (response == NULL || response->results.count != 1 ||
         fact(response->results.items, ACL_CALLER_GROUPS_KEY).null) {
-        talk_report(
-            talk, TALK_ERROR,
-            "the broker does not report logins, because it runs Apache Kafka");
+        talk_report(talk, TALK_ERROR,
+                    "the broker does not report logins, because it runs Apache Kafka");
         return false;
     }
     const facts *result = response->results.items;

@@ -37,9 +37,7 @@ void coverage_add_down_broker(struct coverage *coverage, int32_t id)
 void coverage_add_other_server(struct coverage *coverage, int32_t id)
 {
     coverage_add_gap(
-        coverage,
-        "damaged records and tiered storage on broker %d, which runs Apache Kafka",
-        id);
+        coverage, "damaged records and tiered storage on broker %d, which runs Apache Kafka", id);
 }
 
 /* ---- permissions ----------------------------------------------------------------------------- */

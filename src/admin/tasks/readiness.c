@@ -9,9 +9,9 @@
 #include "gen/describe_configs_response.h"
 #include "text/view_text.h"
 
-#define TOPIC_RESOURCE  2
-#define CLOCK_SKEW_MS   60000 /* A time that is further in the future is unknown. */
-#define COORDINATOR_MS  5000
+#define TOPIC_RESOURCE 2
+#define CLOCK_SKEW_MS  60000 /* A time that is further in the future is unknown. */
+#define COORDINATOR_MS 5000
 
 const char *readiness_part_name(enum readiness_part part)
 {
