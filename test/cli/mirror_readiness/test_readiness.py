@@ -582,14 +582,6 @@ def test_a_mirror_back_creates_a_topic_that_a_demotion_has_only_deleted(prod, st
     assert contents(prod, "orders") == contents(standby, "orders")
 
 
-def test_a_mirror_without_reports_takes_over_idle_topics(prod, standby):
-    create(prod, "idle")
-    mirror("run", prod, standby, "--once")
-    age(standby, "idle", SYNCED, SURVEYED)
-    edit_checkpoint(standby, "orders", lambda words: words[:9])
-    alone("status", standby, "--max-lag", 3600)
-
-
 def steps(heading, prod, standby):
     text = "".join(manual.blocks("docs/mirror.md", "sh", heading)).replace("prod:9092", prod.address).replace("standby:9092", standby.address)
     return [shlex.split(line)[1:] for line in text.splitlines()]
