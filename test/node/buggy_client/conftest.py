@@ -10,7 +10,6 @@ from report import Report
 
 sys.path.insert(0, str(ROOT / "test/security/acls"))
 CLONE_NEWNET = 0x40000000
-MIN_SUCCESS_SHARE = 0.15  # Usually it is 0.3 to 0.6. Below this, the requests reach no deep state.
 
 
 @pytest.fixture(scope="session")
@@ -32,17 +31,17 @@ def totals():
 
 @pytest.fixture
 def play(only_loopback, totals, monkeypatch):
-    """Runs a trial. The variable DOHLE replaces the program of every trial."""
+    """Runs a trial, and returns its report. The variable DOHLE replaces the program of every trial."""
     from trial import Trial
 
-    def run(setup, seed, requests):
+    def run(setup, seed, requests, only_certain):
         if setup.sanitized and "DOHLE" not in os.environ:
             subprocess.run(["make", "-s", "SAN=1", "B=build/san", "build/san/dohle"], cwd=ROOT, check=True)
             monkeypatch.setattr(nodes, "DOHLE", str(ROOT / "build/san/dohle"))
         trial = Trial(setup, seed)
         try:
-            trial.run(requests)
+            trial.run(requests, only_certain)
         finally:
             totals.add(trial.report)
-        assert trial.report.share() > MIN_SUCCESS_SHARE, trial.report.table()
+        return trial.report
     return run

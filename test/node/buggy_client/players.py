@@ -201,7 +201,7 @@ class Client:
         for link in [link for link in self.links if link.fileno() in ready]:
             try:
                 for frame in link.frames():
-                    assert link.calls, f"a response without a request: {brief(frame)}"
+                    assert link.calls, f"malformed output, a response without a request: {brief(frame)}"
                     if self.take_response(link.calls.popleft(), frame) and not link.calls:
                         self.close(link)
             except (OSError, EOFError):

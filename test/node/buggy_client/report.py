@@ -1,6 +1,9 @@
 """What a trial has sent and found."""
 import collections
 
+# The kinds of fault that neither a busy machine nor a rightful effect of an odd request can cause.
+CERTAIN = ("a node has stopped", "a command has crashed", "malformed ")
+
 
 class Report:
     """A fault does not end the trial, so that one run shows all kinds. Each kind is kept once."""
@@ -20,6 +23,9 @@ class Report:
 
     def fault(self, kind, detail):
         self.faults.setdefault(kind, detail)
+
+    def certain_faults(self):
+        return [kind for kind in self.faults if kind.startswith(CERTAIN)]
 
     def add(self, other):
         self.requests += other.requests

@@ -10,7 +10,6 @@ import subprocess
 import node_http
 import nodes
 import permissions
-import pytest
 from bystander import CANARY, NAME, SUBJECT, Bystander
 from dohle import DEADLINE_SECONDS, free_port, process_status
 from operator_steps import COMPACTED, MEMORY_MAX_BYTES, TOPICS, VALIDATED, Operator, TrialCluster, directory_id
@@ -44,37 +43,42 @@ class Setup:
                          *["dynamic_quorum"] * self.dynamic, *["unsanitized"] * (not self.sanitized)])
 
 
-def logged_errors(setup):
-    """A node rightly logs an error if a made-up node claims to lead its quorum."""
-    return pytest.mark.logs_errors(*{IMPOSTOR: [""], ADMINISTRATOR: ["leads another quorum with this cluster id"], RESTRICTED: []}[setup.role])
-
-
 class Trial:
     def __init__(self, setup, seed):
         self.setup, self.rng, self.report = setup, random.Random(seed), Report()
         self.made_up_brokers = set()
 
-    def run(self, requests):
+    def run(self, requests, only_certain):
+        """With `only_certain`, a fault that is not certain is printed, and does not fail the trial."""
         with TrialCluster(self.setup.nodes, self.setup.shards, self.setup.dynamic) as self.cluster:
+            self.prepare()
+            cause = None
             try:
-                self.prepare()
                 self.play(requests)
                 self.inspect()
-            except AssertionError as error:
-                stopped = self.crashes()
-                recent = "\n    ".join(["after these requests:", *map(str, self.report.recent)])
-                self.report.fault(f"a node has stopped: {stopped[0]}" if stopped else str(error).partition("\n")[0][:300],
-                                  recent)
-                raise AssertionError(self.summary()) from error
-            assert not self.report.faults, self.summary()
+            except (AssertionError, OSError, EOFError, subprocess.TimeoutExpired) as error:
+                cause = error
+                self.report.fault(str(error).partition("\n")[0][:300], self.recent_requests())
+            self.report_crashes(self.cluster)
+            if self.report.certain_faults() if only_certain else self.report.faults:
+                raise AssertionError(self.summary()) from cause
+            if self.report.faults:
+                print(f"     only the soak fails for this: {self.summary()}", flush=True)
+
+    def recent_requests(self):
+        return "\n    ".join(["after these requests:", *map(str, self.report.recent)])
+
+    def report_crashes(self, cluster):
+        for reason in self.crashes(cluster):
+            self.report.fault(f"a node has stopped: {reason}", self.recent_requests())
 
     def summary(self):
-        return "; ".join(self.report.faults) + "".join(f"\n{kind}: {detail}" for kind, detail in self.report.faults.items())
+        return "; ".join(self.report.certain_faults() or self.report.faults) + "".join(f"\n{kind}: {detail}" for kind, detail in self.report.faults.items())
 
-    def crashes(self):
+    def crashes(self, cluster):
         """Why nodes have stopped by themselves. A node rightly stops if an impostor has registered with its id."""
         found = []
-        for node in (node for node in self.cluster.nodes if not node.running and node.process.returncode not in (0, -signal.SIGKILL)):
+        for node in (node for node in cluster.nodes if node.process and not node.running and node.process.returncode not in (0, -signal.SIGKILL)):
             log = node.log.read_text(errors="replace").rpartition(" starting dohle\n")[2]
             reasons = re.findall(r"runtime error: .*|ERROR: \w+Sanitizer: [\w -]+? ", log)[:1] + re.findall(r"#\d+ 0x\w+ in (\w+ \S+)", log)[:3]
             if reasons or node.process.returncode < 0 or self.setup.role != IMPOSTOR or DUPLICATE_ID not in log:
@@ -157,7 +161,7 @@ class Trial:
             restart = self.rng.random() < 0.1
         except AssertionError as error:
             restart = True
-            if "malformed" in str(error) or self.crashes():
+            if "malformed" in str(error) or self.crashes(self.cluster):
                 raise
         if restart:
             self.cluster.kill(self.cluster.nodes)
@@ -201,8 +205,11 @@ class Trial:
             self.cluster.wait_in_sync()
 
     def command(self, *arguments):
-        return subprocess.run([nodes.DOHLE, *map(str, arguments)], capture_output=True, text=True, errors="replace", timeout=DEADLINE_SECONDS,
-                                    env=os.environ | {"ASAN_OPTIONS": "handle_sigill=1:exitcode=99:detect_leaks=0", "UBSAN_OPTIONS": "exitcode=99"})
+        done = subprocess.run([nodes.DOHLE, *map(str, arguments)], capture_output=True, text=True, errors="replace", timeout=DEADLINE_SECONDS,
+                              env=os.environ | {"ASAN_OPTIONS": "handle_sigill=1:exitcode=99:detect_leaks=0", "UBSAN_OPTIONS": "exitcode=99"})
+        if done.returncode < 0 or done.returncode == 99:
+            self.report.fault(f"a command has crashed: dohle {arguments[0]}", f"{arguments}\n{done.stderr[-3000:]}")
+        return done
 
     def run_commands(self):
         """They show what the client has left. They may find problems, but must not crash."""
@@ -218,7 +225,10 @@ class Trial:
         archive = self.cluster.directory / "archive"
         self.check_command(["backup", "create", archive, "--retry-for", DEADLINE_SECONDS // 4], self.cluster)
         with TrialCluster(1, None, False) as target:
-            self.check_command(["restore", archive, "--yes", "--replication-factor", 1, "--retry-for", DEADLINE_SECONDS // 4], target.start())
+            try:
+                self.check_command(["restore", archive, "--yes", "--replication-factor", 1, "--retry-for", DEADLINE_SECONDS // 4], target.start())
+            finally:
+                self.report_crashes(target)
 
     def restart(self):
         for node in self.cluster.nodes:
