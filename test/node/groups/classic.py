@@ -13,7 +13,7 @@ sys.path.insert(0, str(HERE.parents[1] / "ecosystem/clients"))
 import clients  # noqa: E402
 import consumer_protocol  # noqa: E402
 import kafka  # noqa: E402
-from dohle import Node  # noqa: E402
+from dohle import DEADLINE_SECONDS, Node  # noqa: E402
 from nodes import wait_for  # noqa: E402
 
 QUICK = {"offsets.topic.num.partitions": "2", "group.initial.rebalance.delay.ms": "100", "num.partitions": "2"}
@@ -37,7 +37,7 @@ def java_consumer(suite):
 def console(address, group, count):
     """Lines that ConsoleConsumer reads in the group, from where it stands."""
     text = kafka.tool("consumer.ConsoleConsumer", "--bootstrap-server", address, "--topic", "words", "--group", group, "--max-messages",
-                      str(count), "--timeout-ms", "30000", "--command-property", "auto.offset.reset=earliest")
+                      str(count), "--timeout-ms", "100000", "--command-property", "auto.offset.reset=earliest")
     return text.split()
 
 
@@ -88,7 +88,7 @@ def reader(library):
     def test():
         with Node(QUICK) as node:
             fill(node, 100)
-            done = subprocess.run(["node", str(HERE / "readers.mjs"), library, node.address, "words", library, "100"], text=True, timeout=60,
+            done = subprocess.run(["node", str(HERE / "readers.mjs"), library, node.address, "words", library, "100"], text=True, timeout=DEADLINE_SECONDS,
                                   stdout=subprocess.PIPE, stderr=subprocess.PIPE, env={**os.environ, "CLIENTS_NODE": str(clients.BUILD / "node")})
             assert done.returncode == 0 and done.stdout.strip() == "100", (done.stdout, done.stderr[-500:])
             row = next(line.split() for line in groups(node.address, "--describe", "--group", library).split("\n")

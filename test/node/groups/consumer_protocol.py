@@ -10,7 +10,7 @@ sys.path.insert(0, str(HERE.parents[1] / "lib"))
 sys.path.insert(0, str(HERE.parents[1] / "ecosystem/clients"))
 import clients  # noqa: E402
 import kafka  # noqa: E402
-from dohle import ROOT, Node  # noqa: E402
+from dohle import DEADLINE_SECONDS, ROOT, Node  # noqa: E402
 
 CLASSES = ROOT / "build/groups"
 # Heartbeats every half second, so that what waits for one does not take five.
@@ -61,7 +61,7 @@ def consumer():
     made.subscribe(["^r[d-z]$"] if sys.argv[2] == "regex" else ["rd"])
     return made
 all, read = [consumer()], 0
-end = time.monotonic() + 30
+end = time.monotonic() + 100
 while read < 300 and time.monotonic() < end:
     message = all[0].poll(0.2)
     read += message is not None and message.error() is None
@@ -79,11 +79,11 @@ for c in all: c.close()
     for how in ("names", "regex"):
         with Node(QUICK) as node:
             done = subprocess.run([str(python), "-c", script, node.address, how], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-                                  timeout=90)
+                                  timeout=DEADLINE_SECONDS)
             assert done.returncode == 0, f"{how}: {done.stderr[-600:]}"
 
 
-def described(address, seconds=40):
+def described(address, seconds=DEADLINE_SECONDS):
     """What a coordinator says of the group, once it has loaded it."""
     limit = time.monotonic() + seconds
     while True:

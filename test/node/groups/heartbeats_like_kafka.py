@@ -5,7 +5,6 @@ import difflib
 import json
 import re
 import sys
-import time
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -80,10 +79,7 @@ class Group:
         return answer
 
     def wait(self):
-        for _ in range(200):
-            if self.ask("m1", 1)[0] not in ANSWERED_LATER:
-                return
-            time.sleep(0.1)
+        wait_for("the coordinator", lambda: self.ask("m1", 1)[0] not in ANSWERED_LATER)
 
 
 def refusals(group, full):

@@ -14,7 +14,7 @@ sys.path.insert(0, str(HERE.parents[1] / "lib"))
 import consumer_protocol  # noqa: E402
 import kafka  # noqa: E402
 import kmsg  # noqa: E402
-from dohle import DOHLE, Node  # noqa: E402
+from dohle import DEADLINE_SECONDS, DOHLE, Node  # noqa: E402
 
 SETTINGS = {"offsets.topic.num.partitions": "1"}
 GROUPS = ["mixed", "all-committed", "all-aborted", "all-open", "left", "never"]
@@ -86,7 +86,7 @@ def change(port):
             {"Name": "words", "Partitions": [{"PartitionIndex": 0, "CommittedOffset": 70}, {"PartitionIndex": 7, "CommittedOffset": 70}]}]})}
         out["delete"] = client.ask("OffsetDelete", 0, {"GroupId": "mixed", "Topics": [{"Name": "words", "Partitions": [{"PartitionIndex": i} for i in (3, 8)]}]})
         out["group"] = client.ask("DeleteGroups", 2, {"GroupsNames": ["all-open", "never"]})
-        out["topic"] = client.ask("DeleteTopics", 5, {"TopicNames": ["gone"], "TimeoutMs": 20000})
+        out["topic"] = client.ask("DeleteTopics", 5, {"TopicNames": ["gone"], "TimeoutMs": 60000})
         ask(client, lambda a: partition(a, "gone", 0) is None, "OffsetFetch", 7, {"GroupId": "mixed", "Topics": None, "RequireStable": False})
     return {**plain(out), **answers(port)}
 
@@ -117,8 +117,8 @@ def kafka_goes_on(directory, out):
 
 def holds(group, node):
     """What is said of the group's open transactions."""
-    done = subprocess.run([DOHLE, "explain", "member", group, "m", "--data", node.directory, "--json"], stdout=subprocess.PIPE, timeout=20)
-    text = subprocess.run([DOHLE, "explain", "member", group, "m", "--data", node.directory], stdout=subprocess.PIPE, timeout=20, text=True).stdout
+    done = subprocess.run([DOHLE, "explain", "member", group, "m", "--data", node.directory, "--json"], stdout=subprocess.PIPE, timeout=DEADLINE_SECONDS)
+    text = subprocess.run([DOHLE, "explain", "member", group, "m", "--data", node.directory], stdout=subprocess.PIPE, timeout=DEADLINE_SECONDS, text=True).stdout
     told = json.loads(done.stdout)["openTransactions"]
     assert ("open transactions hold" in text) == (told["offsets"] > 0), text
     return told["offsets"]

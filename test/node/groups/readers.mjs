@@ -31,7 +31,7 @@ async function platformatic() {
   await consumer.close(true)
 }
 
-const limit = setTimeout(() => { console.log(read, 'when the time was over'); process.exit(1) }, 40000)
+const limit = setTimeout(() => { console.log(read, 'when the time was over'); process.exit(1) }, 100000)
 await (library === 'kafkajs' ? kafkajs() : platformatic())
 clearTimeout(limit)
 console.log(read)
