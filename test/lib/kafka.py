@@ -109,7 +109,7 @@ class Tools:
 
     def close(self):
         self.process.stdin.close()
-        self.process.wait(timeout=20)
+        self.process.wait(timeout=DEADLINE_SECONDS)
 
 
 class Kafka:

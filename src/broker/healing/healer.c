@@ -28,6 +28,7 @@
 #define WAIT_MAX_MS        10000 /* For the log or the remote storage, while other replicas wait. */
 #define HAND_OVER_WAIT_MS  1000  /* Most ranges are healed sooner. */
 #define HAND_OVER_PAUSE_MS 10000
+static_assert(HAND_OVER_PAUSE_MS < 30000, "a client must not reach its request.timeout.ms");
 #define STEPS_PER_TURN     8U
 
 enum healer_state {

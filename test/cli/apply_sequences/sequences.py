@@ -155,7 +155,7 @@ class Team(RuleBasedStateMachine):
         vars(self.model).update(vars(contents))
 
     def dohle(self, *words, **options):
-        done = run_dohle(*words, "-b", self.view.cluster[1].address, "--timeout", 30, env=os.environ | self.files.variables(), **options)
+        done = run_dohle(*words, "-b", self.view.cluster[1].address, "--timeout", 60, env=os.environ | self.files.variables(), **options)
         hypothesis.note(f"$ dohle {' '.join(map(str, words))}  # exit {done.returncode}\n{done.stdout}{done.stderr}")
         return done
 

@@ -203,7 +203,7 @@ def test_follow():
             for word in b"one\n", b"two\n", b"three\n":
                 dohle("produce", "r-follow", data=word)
                 assert reader.stdout.readline() == word
-            assert reader.wait(timeout=20) == 0
+            assert reader.wait(timeout=DEADLINE_SECONDS) == 0
         finally:
             reader.kill()
 

@@ -289,12 +289,14 @@ def test_a_running_mirror_stops_at_a_topic_that_was_recreated_between_two_fetche
     with running("mirror", "run", "--from", kafka.address, "-b", node.address, "--topic", topic, "--interval", 1) as process:
         assert any(line.startswith("mirrored:") for line in process.stdout)
         until(lambda: "ready for a failover" in run_dohle("mirror", "status", "-b", node.address).stdout, "a ready standby")
-        time.sleep(2)  # A survey must have compared the running stream.
+        for limit in ("2000001", "2000002"):  # A whole survey must have compared the running stream. Each copies a config.
+            client.replace_configs(kafka, topic, format_of(kind) | {"max.message.bytes": limit})
+            until(lambda limit=limit: client.configs(node, topic)["max.message.bytes"] == limit, "a survey")
         process.send_signal(signal.SIGSTOP)
         time.sleep(1)  # The fetch that is in flight must end before the deletion.
         recreate(kafka, topic, [b"new"] * count, 1, format_of(kind) | configs)
         process.send_signal(signal.SIGCONT)
-        until(lambda: re.search("has stopped|recreated", run_dohle("mirror", "status", "-b", node.address).stderr), "the topic to stop", 40)
+        until(lambda: re.search("has stopped|recreated", run_dohle("mirror", "status", "-b", node.address).stderr), "the topic to stop")
     mirror("run", kafka, node, "--once", "--topic", topic, status=1)
     mirror("promote", kafka, node, "--yes", status=1)
     assert client.values(node, topic)[0] == b"old" and client.configs(node, topic)["retention.ms"] == str(YEAR_MS)

@@ -15,7 +15,7 @@ from pathlib import Path
 import hypothesis
 import kafka
 from comparison import CLASSES, NOTICES, SETTINGS, normalized
-from dohle import Node, check_dohle, run_dohle, until
+from dohle import DEADLINE_SECONDS, Node, check_dohle, run_dohle, until
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, precondition, rule, run_state_machine_as_test
 from server_state import state_of
@@ -131,7 +131,7 @@ class User(RuleBasedStateMachine):
 
     def compare_servers(self):
         """A coordinator removes the offsets of a deleted topic a little later."""
-        deadline = time.monotonic() + 5
+        deadline = time.monotonic() + DEADLINE_SECONDS
         while (seen := state_of(self.subject)) != (wanted := state_of(self.model)) and time.monotonic() < deadline:
             time.sleep(0.05)
         for part in wanted:

@@ -5,7 +5,7 @@ import signal
 import subprocess
 import tempfile
 
-from dohle import DOHLE, KCAT, free_port
+from dohle import DEADLINE_SECONDS, DOHLE, KCAT, free_port
 
 
 def tap_port():
@@ -29,7 +29,7 @@ class Tap:
         if self.process.poll() is None:
             self.process.send_signal(signal.SIGINT)
         self.said = self.process.stderr.read().decode()
-        assert self.process.wait(timeout=20) == 0, self.said
+        assert self.process.wait(timeout=DEADLINE_SECONDS) == 0, self.said
         self.out.seek(0)
         self.lines = self.out.read().decode().splitlines()
 

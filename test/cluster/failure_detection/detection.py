@@ -17,7 +17,7 @@ import preload
 import topic_calls
 from batches import batch
 from disks import Disks
-from dohle import DOHLE, Skip
+from dohle import DEADLINE_SECONDS, DOHLE, Skip
 from nodes import Cluster, wait_for
 
 HERE = Path(__file__).resolve().parent
@@ -55,7 +55,8 @@ def write(node, topic, seconds=5):
     """Returns the error code, or None without a response."""
     data = [{"Index": 0, "Records": batch(first_ms=int(time.time() * 1000) - 3 * DAY_S * 1000)}]
     with contextlib.suppress(OSError, EOFError):
-        response = node.request("Produce", 11, {"Acks": -1, "TimeoutMs": 4000, "TopicData": [{"Name": topic, "PartitionData": data}]}, seconds=seconds)
+        request = {"Acks": -1, "TimeoutMs": (seconds - 1) * 1000, "TopicData": [{"Name": topic, "PartitionData": data}]}
+        response = node.request("Produce", 11, request, seconds=seconds)
         return response["Responses"][0]["PartitionResponses"][0]["ErrorCode"]
     return None
 
@@ -178,7 +179,7 @@ def members_expire_beside_a_blocked_shard():
         wait_for("the responses of two shards", lambda: len(heard) >= 5)
         watcher = next(iter(heard))
         kept = wait_for("the silent members to expire", lambda: (now := watcher.members()) == {
-            consumer.name for consumer in consumers if consumer is watcher or consumer not in heard} and now, 40)
+            consumer.name for consumer in consumers if consumer is watcher or consumer not in heard} and now, 40)  # Held input would take 45 s.
         assert len(kept) > 1
         with contextlib.ExitStack() as stack:  # Once one has hung, new connections avoid the blocked shard.
             for _ in range(9):
@@ -266,7 +267,7 @@ def a_clock_that_jumps_changes_no_timeout(shards):
         for seconds in (DAY_S, -DAY_S, DAY_S):
             jump(seconds)
             stays.stay(SESSION_S + 1)
-            assert write(cluster[4], "t") == 0
+            assert write(cluster[4], "t", DEADLINE_SECONDS) == 0
         assert (epochs(cluster, node), fencings(cluster), cluster.quorum()["LeaderEpoch"]) == (before, fenced, epoch)
 
         for seconds in (-DAY_S, DAY_S):  # A timeout and an assignment that began before a jump.
@@ -299,7 +300,7 @@ def brokers_outlive_wiped_controllers(shards, dynamic=False):
             wait_for(f"node {node.id} to report the controllers", lambda n=node: consumer.members() and (
                 "formatted again" in n.output(1 << 20) or "refusing to follow" in n.output(1 << 20)))
         consumer.stay(2 * SESSION_S)
-        assert write(cluster[1], "t") == 0 and epochs(cluster, cluster[2]) == before
+        assert write(cluster[1], "t", DEADLINE_SECONDS) == 0 and epochs(cluster, cluster[2]) == before
         assert dohle("cluster", "health", "-b", cluster[1].address).returncode == 1
         cluster.kill(cluster.controllers)
         for node in cluster.controllers:

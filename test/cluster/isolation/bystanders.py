@@ -64,6 +64,8 @@ class Stage(contextlib.ExitStack):
             settings["broker.session.timeout.ms"] = 600000
         cluster = self.cluster = self.enter_context(Cluster(combined=[self.kind], brokers=[self.kind] * 2, settings=settings))
         node = self.node = cluster[1]
+        if self.kind == "dohle":  # No marker of this coordinator may get its turn only because another has timed out.
+            cluster[2].settings["request.timeout.ms"] = 600000
         self.disks = self.enter_context(Disks(cluster, nodes=[node, cluster[3]]))
         self.second_disk = self.disks.add(node)
         node.settings["log.dirs"] = f"{node.directory},{self.second_disk.path}/data"

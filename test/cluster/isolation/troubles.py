@@ -13,6 +13,7 @@ import topic_client
 from batches import batch
 from bystanders import LARGE, MIB, PARTITIONS, RECEIVE_BUDGET, checked, records
 from config_client import BROKER, describe, try_alter
+from dohle import DEADLINE_SECONDS
 from node_http import metric_sum, metrics
 from nodes import wait_for
 
@@ -171,13 +172,13 @@ def stalled_markers(stage, stack):
         before = stored_bytes(stage.node.directory, "troubled")
         commit_transaction(coordinator, next(names), "troubled", partition)
         if stage.kind == "dohle" or partition == 0:
-            wait_for("a marker", lambda before=before: stored_bytes(stage.node.directory, "troubled") > before, 25)
+            wait_for("a marker", lambda before=before: stored_bytes(stage.node.directory, "troubled") > before)
     for _ in range(3):
         commit_transaction(coordinator, next(names), "troubled", 0)
     [(_, end)] = topic_client.list_offsets(stage.admin, "second-disk")
     commit_transaction(coordinator, next(names), "second-disk", 0)
     if stage.kind == "dohle":
-        wait_for("the other marker", lambda: topic_client.list_offsets(stage.admin, "second-disk")[0][1] > end, 25)
+        wait_for("the other marker", lambda: topic_client.list_offsets(stage.admin, "second-disk")[0][1] > end)
     stage.bystanders.advance()
     resume()
     wait_for("all to end", lambda: not coordinator.request("ListTransactions", 0, {"StateFilters": ["PrepareCommit"]})["TransactionStates"])
@@ -341,7 +342,7 @@ def too_many_new_connections(stage, stack):
     stage.configure({"max.connection.creation.rate": 1})
     stage.bystanders.advance()
     clients = [stack.enter_context(stage.node.connect()).socket for _ in range(45)]
-    assert stage.kind != "dohle" or select.select(clients, [], [], 30)[0], "no client was turned away"
+    assert stage.kind != "dohle" or select.select(clients, [], [], DEADLINE_SECONDS)[0], "no client was turned away"
     checked(stage.authority.wrap(stack.enter_context(kmsg.Connection(stage.node.brokers_port))).ask("ApiVersions", 0, {}))
     stage.bystanders.advance()
 

@@ -37,7 +37,7 @@ def expect(node, wanted):
         found.update({name: values.get(name) for name in wanted})
         return found == wanted
     try:
-        wait_for(wanted, reached, 45)
+        wait_for(wanted, reached)
     except AssertionError as error:
         raise AssertionError(f"{error}; found {found}") from None
 

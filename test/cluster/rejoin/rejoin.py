@@ -482,6 +482,6 @@ def damaged_copy_goes_with_its_topic(cluster, away, leader):
         partition.wait_state(away, leader, {away, leader})
         assert kept_copies(partition, away)
         cluster[away].request("DeleteTopics", 4, {"TopicNames": [partition.name], "TimeoutMs": 60000})
-        wait_for("the copy to be deleted", lambda partition=partition: not kept_copies(partition, away), 30)
+        wait_for("the copy to be deleted", lambda partition=partition: not kept_copies(partition, away))
         assert cluster[away].stop() == 0
         cluster[away].start()

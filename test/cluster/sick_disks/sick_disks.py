@@ -11,7 +11,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
 from disks import FAST_DETECTION, SLOW_MS, Disks
-from dohle import DOHLE, segment_bytes
+from dohle import DEADLINE_SECONDS, DOHLE, segment_bytes
 from nodes import Cluster, wait_for
 from replicas import STEADY, Partition, bound, produced, records
 
@@ -50,7 +50,7 @@ class Rig:
         return partition
 
     def get(self, path, node=1):
-        with urllib.request.urlopen(f"http://{self.cluster[node].http}{path}", timeout=30) as response:
+        with urllib.request.urlopen(f"http://{self.cluster[node].http}{path}", timeout=DEADLINE_SECONDS) as response:
             return response.read().decode()
 
     def has(self, condition):

@@ -11,7 +11,7 @@ PORT = int(sys.argv[1].partition(":")[2])
 
 
 def ask(node_id, api, version, request):
-    with kmsg.Connection(PORT, 30, f"127.0.0.{node_id}") as connection:
+    with kmsg.Connection(PORT, host=f"127.0.0.{node_id}") as connection:
         return connection.ask(api, version, request)
 
 

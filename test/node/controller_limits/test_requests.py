@@ -45,7 +45,7 @@ class Controller:
 
     def reassign(self, *targets):
         partitions = [{"PartitionIndex": 0, "Replicas": target} for target in targets]
-        response = self.request("AlterPartitionReassignments", 0, {"TimeoutMs": 9000, "Topics": [{"Name": "t", "Partitions": partitions}]})
+        response = self.request("AlterPartitionReassignments", 0, {"TimeoutMs": 60000, "Topics": [{"Name": "t", "Partitions": partitions}]})
         return values_of(response["Responses"], "ErrorCode")
 
     def alter_partition(self, topic_id, *changes):

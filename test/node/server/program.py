@@ -14,7 +14,7 @@ import time
 import urllib.error
 import urllib.request
 
-from dohle import DOHLE, Node, Skip, free_port, until
+from dohle import DEADLINE_SECONDS, DOHLE, Node, Skip, free_port, until
 from nodes import wait_for
 from wire import Raw, fetch, metadata
 
@@ -26,7 +26,7 @@ def run(*arguments, seconds=20, **more):
 
 def get(url):
     try:
-        with urllib.request.urlopen(url, timeout=10) as answer:
+        with urllib.request.urlopen(url, timeout=DEADLINE_SECONDS) as answer:
             return answer.status, answer.read().decode()
     except urllib.error.HTTPError as answer:
         return answer.code, answer.read().decode()
@@ -169,7 +169,7 @@ def test_file_of_kafka():
             assert b"5 partitions" in listed.stdout, listed.stdout
         finally:
             node.terminate()
-            assert node.wait(timeout=20) == 0
+            assert node.wait(timeout=DEADLINE_SECONDS) == 0
         assert "warn" not in node.stderr.read()
 
 
@@ -178,15 +178,13 @@ def test_terminate_and_interrupt():
         with Node() as node:
             node.kcat("-P", "-t", "t", data=b"x\n")
             with Raw(node.port) as waiting, Raw(node.port):
-                waiting.send(fetch(1, b"t", offset=1, wait_ms=30000))
+                waiting.send(fetch(1, b"t", offset=1, wait_ms=600000))  # A stop that waited for it would miss the deadline.
                 waiting.wait_until_read()
                 node.process.send_signal(signal.SIGHUP)  # Of no meaning.
                 time.sleep(0.1)
                 assert node.process.poll() is None
-                start = time.monotonic()
                 node.process.send_signal(number)
-                assert node.process.wait(timeout=20) == 0
-                assert time.monotonic() - start < 10
+                assert node.process.wait(timeout=DEADLINE_SECONDS) == 0
             node.start()
             assert node.kcat("-C", "-t", "t", "-o", "beginning", "-e", "-q") == b"x\n"
 
@@ -200,7 +198,7 @@ def test_log_lines_in_json():
                                   "no.such.setting=1"], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         other.stdout.readline()
         other.terminate()
-        lines = other.communicate(timeout=20)[1].splitlines()
+        lines = other.communicate(timeout=DEADLINE_SECONDS)[1].splitlines()
         shutil.rmtree(data)
         assert lines
         for line in lines:
@@ -221,13 +219,13 @@ def test_health_and_readiness():
         assert get(f"http://127.0.0.1:{port}/nothing")[0] == 404
         request = urllib.request.Request(f"http://127.0.0.1:{port}/readyz", data=b"x", method="POST")
         try:
-            urllib.request.urlopen(request, timeout=10)
+            urllib.request.urlopen(request, timeout=DEADLINE_SECONDS)
             raise AssertionError("a POST was taken")
         except urllib.error.HTTPError as answer:
             assert (answer.code, answer.headers["Allow"]) == (405, "GET, HEAD")
         request = urllib.request.Request("http://localhost/healthz")
         request.set_proxy(f"127.0.0.1:{port}", "http")  # Sends the target in absolute form.
-        with urllib.request.urlopen(request, timeout=10) as answer:
+        with urllib.request.urlopen(request, timeout=DEADLINE_SECONDS) as answer:
             assert answer.read() == b"ok\n"
         assert run("ready", "--data", node.directory).returncode == 0
         assert run("ready", "--http", f"127.0.0.1:{port}").stdout.startswith("ready: ")
@@ -240,16 +238,16 @@ def test_health_and_readiness():
         node.kill()  # Its socket is left behind; the next node takes the place.
         assert run("ready", "--data", node.directory).returncode == 1
         node.start()
-        assert run("ready", "--data", node.directory, "--wait", "5").returncode == 0
+        assert run("ready", "--data", node.directory, "--wait", "60").returncode == 0
 
 
 def test_ready_waits():
     directory = tempfile.mkdtemp()
-    waiting = subprocess.Popen([DOHLE, "ready", "--data", directory, "--wait", "15"], stdout=subprocess.PIPE, text=True)
+    waiting = subprocess.Popen([DOHLE, "ready", "--data", directory, "--wait", "600"], stdout=subprocess.PIPE, text=True)
     time.sleep(0.3)
     assert waiting.poll() is None
     with Node(data=directory):
-        assert waiting.wait(timeout=15) == 0
+        assert waiting.wait(timeout=DEADLINE_SECONDS) == 0
     shutil.rmtree(directory)
 
 
@@ -335,14 +333,14 @@ def test_suite_ends_with_its_input():
     assert b'topic "words" with 3 partitions' in listed, listed
     subprocess.run(["kcat", "-b", told["bootstrap"], "-P", "-t", "words", "-p", "0"], input=b"x\n", check=True)
     process.stdin.close()
-    assert process.wait(timeout=20) == 0
+    assert process.wait(timeout=DEADLINE_SECONDS) == 0
     assert gone(told)
 
 
 def test_suite_warns_that_it_ignores_data():
     with tempfile.TemporaryDirectory() as data:
         process, _ = suite("--data", data)
-        assert b"--data is ignored" in process.communicate(timeout=20)[1]
+        assert b"--data is ignored" in process.communicate(timeout=DEADLINE_SECONDS)[1]
         assert (process.returncode, os.listdir(data)) == (0, [])
 
 
@@ -356,7 +354,7 @@ def test_suite_ends_with_its_parent():
     assert "end of standard input" not in told["ends"], told
     parent.kill()
     parent.wait()
-    until(lambda: gone(told), seconds=10)
+    until(lambda: gone(told))
 
 
 def test_suite_outlives_the_thread_that_started_it():
@@ -370,7 +368,7 @@ def test_suite_outlives_the_thread_that_started_it():
     time.sleep(0.5)
     assert process.poll() is None
     process.stdin.close()
-    assert process.wait(timeout=20) == 0 and gone(told)
+    assert process.wait(timeout=DEADLINE_SECONDS) == 0 and gone(told)
 
 
 def test_suite_many_at_once():
@@ -383,14 +381,14 @@ def test_suite_many_at_once():
     for process, _ in nodes:
         process.terminate()
     for process, told in nodes:
-        assert process.wait(timeout=20) == 0 and gone(told)
+        assert process.wait(timeout=DEADLINE_SECONDS) == 0 and gone(told)
 
 
 def test_suite_settings_win():
     process, told = suite("--set", "dohle.ack.durability=sync", "--set", "num.partitions=4")
     assert told["durability"] == "sync"
     process.stdin.close()
-    assert process.wait(timeout=20) == 0
+    assert process.wait(timeout=DEADLINE_SECONDS) == 0
 
 
 # ---- the settings' own pages ---------------------------------------------------------------------

@@ -2,6 +2,7 @@
 import socket
 import struct
 
+from dohle import DEADLINE_SECONDS
 from kmsg import Connection
 
 
@@ -47,7 +48,7 @@ def fetch(correlation, topic, offset=0, wait_ms=500, min_bytes=1, limit=1 << 20)
 class Raw(Connection):
     """One connection that sends and receives bytes."""
 
-    def __init__(self, port, seconds=10):
+    def __init__(self, port, seconds=DEADLINE_SECONDS):
         super().__init__(port, seconds)
 
     def send(self, data):
@@ -59,7 +60,7 @@ class Raw(Connection):
         data = self.exactly(size)
         return struct.unpack(">i", data[:4])[0], data[4:]
 
-    def closed(self, seconds=5):
+    def closed(self, seconds=DEADLINE_SECONDS):
         """Does the server close without a byte?"""
         self.socket.settimeout(seconds)
         try:
@@ -78,4 +79,4 @@ class Raw(Connection):
         except socket.timeout:
             return True
         finally:
-            self.socket.settimeout(10)
+            self.socket.settimeout(DEADLINE_SECONDS)

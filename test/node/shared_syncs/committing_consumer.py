@@ -41,5 +41,5 @@ while seen["commits"] < total and not seen["losses"] and time.monotonic() < dead
     if (message := consumer.poll(0.1)) is not None:
         count("records")
         consumer.commit(message, asynchronous=True)
-offset = None if seen["losses"] else consumer.committed([TopicPartition("t", 0)], timeout=30)[0].offset
+offset = None if seen["losses"] else consumer.committed([TopicPartition("t", 0)], timeout=120)[0].offset
 print(json.dumps(seen | {"errors": seen["errors"][:3], "offset": offset}))

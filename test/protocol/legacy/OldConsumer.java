@@ -16,7 +16,7 @@ public class OldConsumer {
         KafkaConsumer<String, String> consumer = new KafkaConsumer<String, String>(p);
         consumer.subscribe(Arrays.asList(a[1].split(",")));
         int left = Integer.parseInt(a[2]);
-        long limit = System.currentTimeMillis() + 30000;
+        long limit = System.currentTimeMillis() + 100000;
         while (left > 0 && System.currentTimeMillis() < limit) {
             for (ConsumerRecord<String, String> r : consumer.poll(500)) {
                 System.out.println(r.key() + ":" + r.value());

@@ -13,6 +13,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
 import kmsg  # noqa: E402
+from dohle import DEADLINE_SECONDS  # noqa: E402
 
 NO_UUID = bytes(16)
 # What names an element of an array, so that the arrays of both may be brought into one order.
@@ -66,7 +67,7 @@ class Side:
 
     def connection(self, on):
         if on not in self.connections:
-            self.connections[on] = kmsg.Connection(self.controller_port if on == "controller" else self.port, seconds=20)
+            self.connections[on] = kmsg.Connection(self.controller_port if on == "controller" else self.port)
         return self.connections[on]
 
     def drop(self, on="a"):
@@ -131,7 +132,7 @@ class Side:
             self.drop(on)
         return self.receive(api, version, values, on, quiet)
 
-    def until(self, done, api, version, values, on="a", seconds=20, quiet=False):
+    def until(self, done, api, version, values, on="a", seconds=DEADLINE_SECONDS, quiet=False):
         """Ask until the answer is as wanted; only the last one is recorded."""
         limit = time.monotonic() + seconds
         while True:

@@ -8,7 +8,7 @@ import subprocess
 import time
 from pathlib import Path
 
-from dohle import DOHLE, Node
+from dohle import DEADLINE_SECONDS, DOHLE, Node, until
 from node_http import try_get
 
 MIB = 1 << 20
@@ -55,13 +55,10 @@ class Story:
 
     def log(self, wait):
         """What the node has said since, when this is among it."""
-        for _ in range(200):
-            said = Path(self.node.log.name).read_text(errors="replace").splitlines()
-            if any(wait in line for line in said[self.heard:]):
-                break
-            time.sleep(0.1)
-        else:
-            raise AssertionError(f"the node never said: {wait}; so far:\n" + "\n".join(self.lines + said[self.heard:]))
+        def lines():
+            return Path(self.node.log.name).read_text(errors="replace").splitlines()
+        until(lambda: any(wait in line for line in lines()[self.heard:]), lambda: "\n".join([f"{wait}; so far:", *self.lines, *lines()[self.heard:]]))
+        said = lines()
         self.lines += [self.shown(f"dohle: {line}") for line in said[self.heard:] if any(words in line for words in TOLD)]
         self.heard = len(said)
 
@@ -143,7 +140,7 @@ def memory_cap():
         story.dohle("doctor HOST --write")
         story.note("deleting a topic frees memory")
         story.dohle("topic delete wide1 -b HOST")
-        for _ in range(100):  # Its memory comes back when its replicas are gone.
+        for _ in range(DEADLINE_SECONDS * 5):  # Its memory comes back when its replicas are gone.
             before = len(story.lines)
             code, _ = story.dohle("topic create narrow --partitions 3 -b HOST")
             if code == 0:

@@ -98,7 +98,7 @@ func read(a ask) (answer, error) {
 		return nil, err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Second)
 	defer cancel()
 	records := []record{}
 	for len(records) < a.Count && ctx.Err() == nil {

@@ -10,7 +10,7 @@ import (
 
 // Reads the partitions at the same time. A panic of the library ends the agent.
 func readWithKafkaGo(a ask) (answer, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Second)
 	defer cancel()
 	messages := make(chan kafka.Message)
 	for p := 0; p < a.Partitions; p++ {

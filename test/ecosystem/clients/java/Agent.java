@@ -73,7 +73,7 @@ public class Agent {
                 assigned.add(new TopicPartition(ask.get("topic").asText(), p));
             consumer.assign(assigned);
             consumer.seekToBeginning(assigned);
-            long limit = System.nanoTime() + 20_000_000_000L;
+            long limit = System.nanoTime() + 100_000_000_000L;
             while (records.size() < ask.get("count").asInt() && System.nanoTime() < limit)
                 for (ConsumerRecord<String, String> r : consumer.poll(Duration.ofMillis(200))) records.add(record(r));
         }

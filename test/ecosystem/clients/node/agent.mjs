@@ -11,7 +11,7 @@ const hostPort = address => ({ host: address.split(':')[0], port: Number(address
 const position = (partition, message) => ({ p: partition, o: Number(message.offset), k: String(message.key) })
 
 async function waitFor(records, count) {
-  for (const limit = Date.now() + 20000; records.length < count && Date.now() < limit;) await sleep(10)
+  for (const limit = Date.now() + 100000; records.length < count && Date.now() < limit;) await sleep(10)
 }
 
 // Sends numbered records in batches, one batch after another, until the time is over.

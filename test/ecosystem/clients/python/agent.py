@@ -58,7 +58,7 @@ class AioKafka:
         partitions = [self.kafka.TopicPartition(ask["topic"], p) for p in range(ask["partitions"])]
         consumer.assign(partitions)
         await consumer.seek_to_beginning(*partitions)
-        records, limit = [], time.monotonic() + 20
+        records, limit = [], time.monotonic() + 100
         while len(records) < ask["count"] and time.monotonic() < limit:
             for batch in (await consumer.getmany(timeout_ms=200)).values():
                 records += [said_record(r.partition, r.offset, r.key, r.value, r.headers, r.timestamp) for r in batch]
@@ -106,7 +106,7 @@ class KafkaPython:
         sent = [producer.send(ask["topic"], encode(r["v"]), key=encode(r["k"]), partition=r["p"], timestamp_ms=r["t"],
                               headers=headers_of(r)) for r in ask["records"]]
         for one in sent:
-            one.get(timeout=20)
+            one.get(timeout=100)
         producer.close()
         return {}
 
@@ -115,7 +115,7 @@ class KafkaPython:
         partitions = [self.kafka.TopicPartition(ask["topic"], p) for p in range(ask["partitions"])]
         consumer.assign(partitions)
         consumer.seek_to_beginning(*partitions)
-        records, limit = [], time.monotonic() + 20
+        records, limit = [], time.monotonic() + 100
         while len(records) < ask["count"] and time.monotonic() < limit:
             for batch in consumer.poll(timeout_ms=200).values():
                 records += [said_record(r.partition, r.offset, r.key, r.value, r.headers, r.timestamp) for r in batch]
@@ -170,7 +170,7 @@ class Confluent:
             more = {} if r["t"] is None else {"timestamp": r["t"]}
             producer.produce(ask["topic"], encode(r["v"]), key=encode(r["k"]), partition=r["p"], headers=headers_of(r),
                              on_delivery=lambda error, message: error and failed.append(str(error)), **more)
-        left = producer.flush(20)
+        left = producer.flush(100)
         if failed or left:
             raise RuntimeError(f"{failed[:3]}, {left} not acknowledged")
         return {}
@@ -178,7 +178,7 @@ class Confluent:
     def read(self, ask):
         consumer = self.consumer(ask)
         consumer.assign([self.kafka.TopicPartition(ask["topic"], p, self.kafka.OFFSET_BEGINNING) for p in range(ask["partitions"])])
-        records, limit = [], time.monotonic() + 20
+        records, limit = [], time.monotonic() + 100
         while len(records) < ask["count"] and time.monotonic() < limit:
             for m in consumer.consume(500, timeout=0.2):
                 if m.error():
@@ -189,7 +189,7 @@ class Confluent:
 
     def time(self, ask):
         consumer = self.consumer(ask)
-        found = consumer.offsets_for_times([self.kafka.TopicPartition(ask["topic"], 0, ask["timestamp"])], timeout=10)
+        found = consumer.offsets_for_times([self.kafka.TopicPartition(ask["topic"], 0, ask["timestamp"])], timeout=100)
         consumer.close()
         return {"offset": found[0].offset}
 

@@ -88,7 +88,8 @@ def script_noticed(side):
     beat(5000, epoch, "by the broker's")
     alter(side, GROUP, "noticing", ("consumer.heartbeat.interval.ms", SET, "1000"), ("consumer.session.timeout.ms", SET, "2000"))
     beat(1000, epoch, "with the session")
-    side.until(lambda a: a["Groups"][0]["GroupState"] == "Empty", "ConsumerGroupDescribe", 1, {"GroupIds": ["noticing"]})
+    side.until(lambda a: a["Groups"][0]["GroupState"] == "Empty", "ConsumerGroupDescribe", 1, {"GroupIds": ["noticing"]},
+               seconds=40)  # The broker's session of 45 s must not be what ends.
     side.ask("ConsumerGroupHeartbeat", 1, {"GroupId": "noticing", "MemberId": "member-n", "MemberEpoch": epoch})
     side.ask("DeleteGroups", 2, {"GroupsNames": ["noticing"]})
     shown(side, "behind the group", GROUP, "noticing", None, {"consumer.heartbeat.interval.ms": "1000"})

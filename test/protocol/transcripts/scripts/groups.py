@@ -33,7 +33,7 @@ def script_find(side):
                 side.ask("FindCoordinator", version, {"KeyType": kind, "CoordinatorKeys": keys})
 
 
-def join(side, group, member="", version=9, on="a", kind="consumer", protocols=(("range", subscription("x")),), session=10000, rebalance=20000, instance=None, quiet=False, send=False):
+def join(side, group, member="", version=9, on="a", kind="consumer", protocols=(("range", subscription("x")),), session=600000, rebalance=600000, instance=None, quiet=False, send=False):
     values = {"GroupId": group, "SessionTimeoutMs": session, "MemberId": member, "ProtocolType": kind,
               "Protocols": [{"Name": n, "Metadata": m} for n, m in protocols]}
     if version >= 1:
