@@ -33,6 +33,8 @@ def every(side, kind):
             continue
         for version in range(oldest, newest + 1):
             form = kmsg.Form(name + "Request", version)
+            if side.name == "Kafka" and name == "AddPartitionsToTxn" and version >= 4 and kind != "one":
+                side.connection("a").socket.settimeout(1)  # It never responds to a request without transactions.
             side.ask(name, version, values(form.schema["fields"], form, kind))
 
 
