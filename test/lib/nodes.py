@@ -317,8 +317,12 @@ class Cluster:
                         return topic["Partitions"][0]
         return None
 
+    def active_quorum(self):
+        """Like quorum(), but outlasts an election and a controller that is slow to respond."""
+        return wait_for("an active controller", self.quorum)
+
     def active_controller(self):
-        return self[wait_for("an active controller", self.quorum)["LeaderId"]]
+        return self[self.active_quorum()["LeaderId"]]
 
     def settle(self, nodes=None):
         """Returns when `nodes`, by default all that run and are not paused, have applied the metadata that is committed now."""

@@ -263,12 +263,12 @@ def a_clock_that_jumps_changes_no_timeout(shards):
         cluster.create_topic("t", assignment=[[4, 1, 2]])
         wait_writable(cluster[4], "t")
         stays = Consumer(node, "stays", "t")
-        before, fenced, epoch = epochs(cluster, node), fencings(cluster), cluster.quorum()["LeaderEpoch"]
+        before, fenced, epoch = epochs(cluster, node), fencings(cluster), cluster.active_quorum()["LeaderEpoch"]
         for seconds in (DAY_S, -DAY_S, DAY_S):
             jump(seconds)
             stays.stay(SESSION_S + 1)
             assert write(cluster[4], "t", DEADLINE_SECONDS) == 0
-        assert (epochs(cluster, node), fencings(cluster), cluster.quorum()["LeaderEpoch"]) == (before, fenced, epoch)
+        assert (epochs(cluster, node), fencings(cluster), cluster.active_quorum()["LeaderEpoch"]) == (before, fenced, epoch)
 
         for seconds in (-DAY_S, DAY_S):  # A timeout and an assignment that began before a jump.
             dies = Consumer(node, f"dies{seconds}", "t")

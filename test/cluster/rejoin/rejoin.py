@@ -147,7 +147,7 @@ def snapshot_hides_a_lower_retention(cluster, away, leader):
     assert cluster[away].stop() == 0
     expire_a_tombstone(partition, leader)
     configure(cluster[leader], TOPIC, partition.name, {"delete.retention.ms": None})
-    end = cluster.quorum()["HighWatermark"]
+    end = cluster.active_quorum()["HighWatermark"]
 
     def replaced():
         configure(cluster[leader], TOPIC, partition.name, {"retention.bytes": str(10**9 + next(counter))})

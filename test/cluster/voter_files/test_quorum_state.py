@@ -94,7 +94,7 @@ def test_a_removed_voter_with_a_higher_epoch_follows_the_quorum_again(api, resta
         wait_for("the removal", lambda: leader.request("RemoveRaftVoter", 0, removal, controller=True)["ErrorCode"] == 0)
         cluster.create_topic("t")
         cluster.settle()
-        epoch = cluster.quorum()["LeaderEpoch"] + 50
+        epoch = cluster.active_quorum()["LeaderEpoch"] + 50
         assert (vote(removed, epoch) if api == "Vote" else ask_quorum(removed, api, 1, {"LeaderId": leader.id, "LeaderEpoch": epoch})["ErrorCode"]) == 0
         if restart:
             removed.kill()
@@ -102,12 +102,12 @@ def test_a_removed_voter_with_a_higher_epoch_follows_the_quorum_again(api, resta
         wait_for("an election", lambda: (cluster.quorum() or {}).get("LeaderEpoch", 0) > epoch)
         cluster.create_topic("u")
         cluster.settle()
-        assert removed.id not in [voter["ReplicaId"] for voter in cluster.quorum()["CurrentVoters"]]
+        assert removed.id not in [voter["ReplicaId"] for voter in cluster.active_quorum()["CurrentVoters"]]
 
 
 def update_voter(cluster, leader, voter, port, directory_id=None):
     return leader.request("UpdateRaftVoter", 0, {
-        "ClusterId": cluster.id, "CurrentLeaderEpoch": cluster.quorum()["LeaderEpoch"], "VoterId": voter.id,
+        "ClusterId": cluster.id, "CurrentLeaderEpoch": cluster.active_quorum()["LeaderEpoch"], "VoterId": voter.id,
         "VoterDirectoryId": directory_id or directory_id_of(voter), "KRaftVersionFeature": {"MaxSupportedVersion": 1},
         "Listeners": [{"Name": "CONTROLLER", "Host": "127.0.0.1", "Port": port}]})["ErrorCode"]
 
@@ -118,7 +118,7 @@ def test_an_upgraded_quorum_elects_a_leader_despite_wrong_reports_of_its_voters(
     with Cluster(controllers=["dohle"] * 3, settings=settings) as cluster:
         leader = cluster.start().active_controller()
         followers = [node for node in cluster.nodes if node is not leader]
-        wait_for("all voters to fetch", lambda: all(voter["LogEndOffset"] > 0 for voter in cluster.quorum()["CurrentVoters"]))
+        wait_for("all voters to fetch", lambda: all(voter["LogEndOffset"] > 0 for voter in cluster.active_quorum()["CurrentVoters"]))
         for voter in followers:
             assert update_voter(cluster, leader, voter, voter.controller_port, b"D" * 16) == VOTER_NOT_FOUND
             assert update_voter(cluster, leader, voter, free_port()) == 0

@@ -290,7 +290,7 @@ def a_snapshot_of_a_restored_controller_deletes_nothing() -> None:
             for partition in (own, inherited):
                 partition.produce(9)
                 partition.await_offset(LOCAL_START, 8)
-            lost_end = cluster.quorum()["HighWatermark"] + 20  # The broker's shutdown adds a few records.
+            lost_end = cluster.active_quorum()["HighWatermark"] + 20  # The broker's shutdown adds a few records.
             controller.settings["metadata.log.max.record.bytes.between.snapshots"] = 1
         for partition, reason in ((own, "has lost the topic's"), (inherited, "log.retention.ms=-2 and log.retention.bytes=-1")):
             wait_for("a decision", lambda p=partition, text=reason: p.offset(EARLIEST) == 8 or text in (p.status().get("deleteProblem") or ""))
