@@ -1,14 +1,12 @@
 /* zookeeper_mode.c - see zookeeper_mode.h. */
 #include "admin/zookeeper_mode.h"
 
-#include <ctype.h>
-#include <stdlib.h>
-
 #include "gen/api/keys.h"
 #include "gen/describe_groups_request.h"
 #include "gen/describe_groups_response.h"
 #include "gen/describe_user_scram_credentials_request.h"
 #include "gen/describe_user_scram_credentials_response.h"
+#include "text/percent.h"
 #include "text/view_text.h"
 
 bool zookeeper_mode(const struct talk *talk)
@@ -81,26 +79,6 @@ bool zookeeper_mode_add_group_states(struct talk *talk,
     return response != NULL;
 }
 
-static struct view percent_decoded(struct talk *talk, struct view name)
-{
-    uint8_t *decoded = talk_get(talk, name.size + 1);
-    uint32_t size = 0;
-    if (decoded == NULL) return name;
-    for (uint32_t at = 0; at < name.size; at++) {
-        const uint8_t *next = name.data + at;
-        if (*next == '%' && at + 2 < name.size && isxdigit(next[1]) && isxdigit(next[2])) {
-            decoded[size++] =
-                (uint8_t)strtol((char[]){(char)next[1], (char)next[2], '\0'}, NULL, 16);
-            at += 2;
-        } else if (isalnum(*next) || *next == '-' || *next == '_' || *next == '.') {
-            decoded[size++] = *next;
-        } else {
-            return name; /* The encoding would have replaced this byte. */
-        }
-    }
-    return view_of(decoded, size);
-}
-
 /* A release that encodes the names does not find a user under the name that it has listed. */
 bool zookeeper_mode_decode_user(struct talk *talk, struct view *name)
 {
@@ -111,8 +89,12 @@ bool zookeeper_mode_decode_user(struct talk *talk, struct view *name)
     const struct describe_user_scram_credentials_response *response = talk_try(
         talk, TALK_ANY,
         &(struct talk_question){&wire_describe_user_scram_credentials_request, &request, 0, NULL});
-    if (response != NULL && response->results.count == 1 &&
-        response->results.items->error_code == KAFKA_RESOURCE_NOT_FOUND)
-        *name = percent_decoded(talk, *name);
-    return response != NULL;
+    if (response == NULL || response->results.count != 1 ||
+        response->results.items->error_code != KAFKA_RESOURCE_NOT_FOUND)
+        return response != NULL;
+    void *room = talk_get(talk, name->size);
+    struct view decoded = room == NULL ? *name : percent_decode_to(room, *name);
+    /* A name that the encoding cannot have produced is not encoded. */
+    if (view_equal(percent_encode(&talk->arena, decoded, "-_."), *name)) *name = decoded;
+    return true;
 }

@@ -75,7 +75,7 @@ struct cli {
     int word_count;
     char **program; /* A command line to execute, ended by NULL; NULL: none was given. */
     struct mem *mem;
-    struct arena lists; /* Of cli_list(); the caller of cli_parse() frees it. */
+    struct arena lists; /* Lasts as long as the command; the caller of cli_parse() frees it. */
     struct out out;     /* Written to standard output when the command returns. */
     FILE *errors;       /* Standard error. */
     bool color;         /* Standard output is a terminal that wants it. */
@@ -134,22 +134,18 @@ int cli_missing(struct cli *cli);
  * CLI_FAILED: it could not be written, which is printed unless it is a SIGPIPE (stop.h). */
 MUST_USE enum cli_exit cli_flush(struct cli *cli);
 
-/* The whole of a file, "-" for standard input, at most `limit_bytes`; in memory of cli->mem of
- * `*room_bytes` to be given back by the caller. The null view: it failed, which was printed; errno
- * is EFBIG above the limit. */
+/* The whole of a file, "-" for standard input, at most `limit_bytes`, in the arena and followed by
+ * NUL. The null view: it failed, which was printed; errno is EFBIG above the limit. */
 MUST_USE struct view cli_read_file(struct cli *cli,
                                    const char *path,
                                    size_t limit_bytes,
-                                   size_t *room_bytes);
+                                   struct arena *arena);
 
-/* As cli_read_file, for UTF-8 text: removes a byte order mark and rejects UTF-16. */
+/* As cli_read_file, by the rules of text/text_file.h. */
 MUST_USE struct view cli_read_text(struct cli *cli,
                                    const char *path,
                                    size_t limit_bytes,
-                                   size_t *room_bytes);
-
-/* Advance `text` past a UTF-8 byte order mark. False: it is UTF-16, and an error was printed. */
-MUST_USE bool cli_skip_bom(struct cli *cli, struct view *text);
+                                   struct arena *arena);
 
 /* All commands, in the order of the man page and of each family's help. */
 extern const struct cli_command *const cli_commands[];

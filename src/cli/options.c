@@ -6,7 +6,6 @@
 #include "cli/system.h"
 #include "text/nearest.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -14,7 +13,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/limits.h"
+#include "sys/file.h"
 #include "sys/platform/platform.h"
+#include "text/text_file.h"
 
 #define ABSENT_WORDS    8    /* A command may read so many words that were not given, as NULL. */
 #define STOPPED_WAIT_MS 5000 /* After a signal: for the reader of standard output. */
@@ -463,23 +465,12 @@ enum cli_exit cli_flush(struct cli *cli)
     return CLI_OK;
 }
 
-/* Read what is left of `fd` into `out`; 0, or the errno (EFBIG: more than the limit). */
-static int read_all(int fd, struct out *out, size_t limit_bytes)
+struct view cli_read_file(struct cli *cli,
+                          const char *path,
+                          size_t limit_bytes,
+                          struct arena *arena)
 {
-    char block[16384];
-    for (;;) {
-        ssize_t got = read(fd, block, sizeof(block));
-        if (got < 0 && errno == EINTR && cli_stop_signal == 0) continue;
-        if (got < 0) return errno;
-        if (got == 0) return out->failed ? ENOMEM : 0;
-        if (out->size_bytes + (size_t)got > limit_bytes) return EFBIG;
-        out_bytes(out, block, (size_t)got);
-    }
-}
-
-struct view cli_read_file(struct cli *cli, const char *path, size_t limit_bytes, size_t *room_bytes)
-{
-    struct out bytes;
+    struct view bytes = VIEW_NULL;
     bool standard = strcmp(path, "-") == 0;
     int fd = standard ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
 
@@ -487,41 +478,25 @@ struct view cli_read_file(struct cli *cli, const char *path, size_t limit_bytes,
         cli_fail(cli, CLI_FAILED, "could not open \"%s\": %s", path, strerror(errno));
         return VIEW_NULL;
     }
-    out_init(&bytes, cli->mem);
-    int error = read_all(fd, &bytes, limit_bytes);
+    limit_bytes = MIN(limit_bytes, TEXT_OUT_MAX);
+    int error = -file_read_descriptor(fd, (uint32_t)limit_bytes, arena, &bytes);
     if (!standard) close(fd);
     if (error == EFBIG) {
         cli_fail(cli, CLI_FAILED, "\"%s\" has more than %zu bytes", path, limit_bytes);
     } else if (error != 0) {
         cli_fail(cli, CLI_FAILED, "could not read \"%s\": %s", path, strerror(error));
     }
-    if (error != 0) {
-        out_free(&bytes);
-        errno = error;
-        return VIEW_NULL;
-    }
-    *room_bytes = bytes.room_bytes;
-    return out_so_far(&bytes);
+    errno = error;
+    return bytes;
 }
 
-bool cli_skip_bom(struct cli *cli, struct view *text)
+struct view cli_read_text(struct cli *cli,
+                          const char *path,
+                          size_t limit_bytes,
+                          struct arena *arena)
 {
-    if (text->size >= 3 && memcmp(text->data, "\xef\xbb\xbf", 3) == 0)
-        *text = view_of(text->data + 3, text->size - 3);
-    if (text->size < 2 ||
-        (memcmp(text->data, "\xff\xfe", 2) != 0 && memcmp(text->data, "\xfe\xff", 2) != 0))
-        return true;
-    cli_fail(cli, CLI_FAILED, "the input is UTF-16; convert it with `iconv -f UTF-16 -t UTF-8`");
-    return false;
-}
-
-struct view cli_read_text(struct cli *cli, const char *path, size_t limit_bytes, size_t *room_bytes)
-{
-    struct view text = cli_read_file(cli, path, limit_bytes, room_bytes);
-    void *block = (void *)(uintptr_t)text.data;
-    if (text.size == 0) return text;
-    if (cli_skip_bom(cli, &text)) return view_of(memmove(block, text.data, text.size), text.size);
-    mem_put(cli->mem, block, *room_bytes);
-    *room_bytes = 0;
+    struct view bytes = cli_read_file(cli, path, limit_bytes, arena);
+    if (text_file_is_text(bytes)) return text_file_without_mark(bytes);
+    cli_fail(cli, CLI_FAILED, "could not read \"%s\": " TEXT_FILE_PROBLEM, path);
     return VIEW_NULL;
 }

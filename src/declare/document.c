@@ -4,8 +4,10 @@
 #include <stdlib.h>
 #include <yaml.h>
 
+#include "base/hex.h"
 #include "base/map.h"
 #include "text/json_tree/json_tree.h"
+#include "text/text_file.h"
 
 #define TEMPLATE_HINT "this looks like a template; render it first, such as with `helm template`"
 
@@ -316,9 +318,8 @@ static const struct declare_node *read_node(struct parser *p, uint32_t depth)
 /* The value of a \uXXXX escape at this offset, or 0. */
 static unsigned long escape_at(struct view text, uint32_t at)
 {
-    char digits[5] = "";
     if (at + 6 > text.size || text.data[at] != '\\' || text.data[at + 1] != 'u') return 0;
-    return strtoul(memcpy(digits, text.data + at + 2, 4), NULL, 16);
+    return (unsigned long)MAX(hex_number(text.data + at + 2, 4), 0);
 }
 
 /* The character at this offset if libyaml would refuse it or take it for a line break, or 0. */
@@ -338,7 +339,7 @@ static struct view adapt_json(struct arena *arena, struct view text)
 {
     struct json_tree_error error;
     struct out out;
-    (void)view_skip(&text, "\xef\xbb\xbf");
+    text = text_file_without_mark(text);
     if (!out_is_utf8(text) ||
         json_tree_parse(text, JSON_TREE_STRICT, DECLARE_DEPTH_MAX, arena, &error) == NULL)
         return text;

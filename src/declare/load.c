@@ -22,8 +22,7 @@ struct load {
 
 static const char *describe_error(struct declaration *d, int error)
 {
-    if (error == ENXIO) return "not a regular file";
-    if (error != EFBIG) return strerror(error);
+    if (error != EFBIG) return file_error(-error);
     return view_string(
         declare_format(&d->arena, "the files have more than %u MiB together; apply them in parts",
                        DECLARE_TEXT_MAX_BYTES >> 20));
@@ -53,7 +52,7 @@ const char *declare_read_named_file(struct declaration *d, declare_field *field,
     if (name[0] != '/' && slash != NULL)
         name = view_string(declare_format(&d->arena, "%.*s/%s", (int)(slash - base), base, name));
     int result =
-        file_read_all(name, (uint32_t)(DECLARE_TEXT_MAX_BYTES - d->read_bytes), &d->arena, &text);
+        file_read_text(name, (uint32_t)(DECLARE_TEXT_MAX_BYTES - d->read_bytes), &d->arena, &text);
     if (result != 0)
         return view_string(declare_format(
             &d->arena, "could not read %s: %s",
@@ -62,7 +61,6 @@ const char *declare_read_named_file(struct declaration *d, declare_field *field,
             describe_error(d, -result)));
     d->read_bytes += text.size;
     *DECLARE_ADD(&d->arena, d->named_files) = identity_of(d, name);
-    (void)view_skip(&text, "\xef\xbb\xbf");
     *out = text;
     return NULL;
 }
@@ -118,20 +116,13 @@ static void load_text(struct load *load, const char *path, struct view text)
 /* Unlike file_read_all(), this also takes a pipe. */
 static void load_descriptor(struct load *load, const char *path, int fd)
 {
-    struct out text;
-    char chunk[16384];
-    ssize_t size;
-    out_init(&text, load->d->arena.mem);
-    while ((size = read(fd, chunk, sizeof(chunk))) > 0 &&
-           text.size_bytes <= DECLARE_TEXT_MAX_BYTES) {
-        out_bytes(&text, chunk, (size_t)size);
-        if (text.failed) declare_out_of_memory();
-    }
-    if (size < 0)
-        fail_file(load->d, path, errno);
+    struct view text;
+    int result = file_read_descriptor(fd, DECLARE_TEXT_MAX_BYTES, &load->d->arena, &text);
+    if (result == -ENOMEM) declare_out_of_memory();
+    if (result != 0)
+        fail_file(load->d, path, -result);
     else
-        load_text(load, path, out_so_far(&text));
-    out_free(&text);
+        load_text(load, path, text);
 }
 
 static void load_path(struct load *load, const char *path);

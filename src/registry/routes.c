@@ -6,6 +6,7 @@
 #include "registry/call.h"
 #include "registry/settings.h"
 #include "sys/clock.h"
+#include "text/percent.h"
 #include "text/view_text.h"
 
 #define SEGMENTS_MAX  8u
@@ -128,24 +129,10 @@ static const struct route routes[] = {
 
 /* ---- the path -------------------------------------------------------------------------------- */
 
-static int hex_digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9') return c - '0';
-    return (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10 : -1;
-}
-
 struct view registry_unescape(struct registry_call *call, struct view text)
 {
     uint8_t *out = arena_take(&call->request, text.size + 1);
-    uint32_t size = 0;
-    if (out == NULL) return VIEW_NULL;
-    for (uint32_t i = 0; i < text.size; i++) {
-        int high = text.data[i] == '%' && i + 2 < text.size ? hex_digit(text.data[i + 1]) : -1;
-        int low = high >= 0 ? hex_digit(text.data[i + 2]) : -1;
-        out[size++] = low >= 0 ? (uint8_t)(high * 16 + low) : text.data[i];
-        if (low >= 0) i += 2;
-    }
-    return view_of(out, size);
+    return out == NULL ? VIEW_NULL : percent_decode_to(out, text);
 }
 
 static bool is_printable(struct view text)

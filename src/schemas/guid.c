@@ -2,6 +2,7 @@
 #include <openssl/evp.h>
 
 #include "base/bytes.h"
+#include "base/hex.h"
 #include "schemas/value.h"
 
 struct hashing {
@@ -69,20 +70,9 @@ bool schemas_guid(struct mem *mem, const struct schemas_identity *identity, stru
     return done;
 }
 
-static bool follows_hyphen(size_t byte)
-{
-    return byte == 4 || byte == 6 || byte == 8 || byte == 10;
-}
-
 void schemas_guid_format(struct uuid guid, char out[SCHEMAS_GUID_BYTES])
 {
-    static const char digits[] = "0123456789abcdef";
-    for (size_t i = 0; i < sizeof(guid.bytes); i++) {
-        if (follows_hyphen(i)) *out++ = '-';
-        *out++ = digits[guid.bytes[i] >> 4];
-        *out++ = digits[guid.bytes[i] & 15];
-    }
-    *out = '\0';
+    *hex_put_uuid(out, guid) = '\0';
 }
 
 bool schemas_guid_parse(struct view text, struct uuid *out)
@@ -90,10 +80,10 @@ bool schemas_guid_parse(struct view text, struct uuid *out)
     if (text.size != SCHEMAS_GUID_BYTES - 1) return false;
     const uint8_t *at = text.data;
     for (size_t i = 0; i < sizeof(out->bytes); i++, at += 2) {
-        if (follows_hyphen(i) && *at++ != '-') return false;
-        int high = work_hex_digit(at[0]), low = work_hex_digit(at[1]);
-        if (high < 0 || low < 0) return false;
-        out->bytes[i] = (uint8_t)(high << 4 | low);
+        if (i >= 4 && i <= 10 && i % 2 == 0 && *at++ != '-') return false;
+        int byte = hex_number(at, 2);
+        if (byte < 0) return false;
+        out->bytes[i] = (uint8_t)byte;
     }
     return true;
 }

@@ -1,5 +1,6 @@
 /* jsonschema_pattern.c - the regular expressions of "pattern" and "patternProperties", for
  * parsing and comparing schemas. data/patterns.c applies them to payloads. */
+#include "base/hex.h"
 #include "regex/regex.h"
 #include "schemas/jsonschema.h"
 
@@ -19,7 +20,7 @@ static const char *class_problem(struct view pattern, uint32_t *at)
         } else if (c == '\\') {
             /* What follows may be the digits of an escape. */
             (*at)++;
-            while (*at + 1 < pattern.size && work_hex_digit(pattern.data[*at + 1]) >= 0)
+            while (*at + 1 < pattern.size && hex_digit(pattern.data[*at + 1]) >= 0)
                 (*at)++;
             previous = -1;
         } else {

@@ -1,6 +1,8 @@
 /* jsonschema_refs.c - $id, anchors and $ref. A URI is only a name: nothing is fetched. */
 #include "schemas/jsonschema.h"
 
+#include "text/percent.h"
+
 static struct view without_fragment(struct view uri)
 {
     return work_slice(uri, 0, work_first(uri, '#'));
@@ -205,14 +207,10 @@ static struct view decode_token(struct work *work, struct view token)
         if (c == '~' && (next == '0' || next == '1')) {
             c = next == '0' ? '~' : '/';
             i++;
-        } else if (c == '%' && i + 2 < token.size && work_hex_digit(next) >= 0 &&
-                   work_hex_digit(token.data[i + 2]) >= 0) {
-            c = work_hex_digit(next) * 16 + work_hex_digit(token.data[i + 2]);
-            i += 2;
         }
         text[size++] = (uint8_t)c;
     }
-    return view_of(text, size);
+    return percent_decode_to(text, view_of(text, size));
 }
 
 static struct value *follow_pointer(struct work *work, struct value *json, struct view pointer)

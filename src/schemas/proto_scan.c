@@ -1,6 +1,7 @@
 /* proto_scan.c - see proto_scan.h. */
 #include "schemas/proto_scan.h"
 
+#include "base/hex.h"
 #include "base/utf8.h"
 
 static int current(const struct proto_scan *s)
@@ -101,9 +102,8 @@ struct view proto_scan_path(struct proto_scan *s)
 static uint32_t scan_digits(struct proto_scan *s, int base, int count_max)
 {
     uint32_t code = 0, start = s->at;
-    for (; count_max > 0 && work_hex_digit(current(s)) >= 0 && work_hex_digit(current(s)) < base;
-         count_max--)
-        code = code * (uint32_t)base + (uint32_t)work_hex_digit(s->text.data[s->at++]);
+    for (; count_max > 0 && hex_digit(current(s)) >= 0 && hex_digit(current(s)) < base; count_max--)
+        code = code * (uint32_t)base + (uint32_t)hex_digit(s->text.data[s->at++]);
     if (s->at == start) proto_scan_expected(s, "the digits of an escape");
     return code;
 }
@@ -121,7 +121,7 @@ static uint32_t scan_escape(struct proto_scan *s, uint8_t *out)
         *out = (uint8_t)code;
         return relaxed ? 1 : utf8_put(out, code);
     }
-    if (relaxed && (c | 0x20) == 'u' && work_hex_digit(current(s)) >= 0) {
+    if (relaxed && (c | 0x20) == 'u' && hex_digit(current(s)) >= 0) {
         uint32_t code = scan_digits(s, 16, c == 'u' ? 4 : 8);
         return utf8_put(out, MIN(code, 0x10ffffu));
     }

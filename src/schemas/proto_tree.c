@@ -1,6 +1,8 @@
 /* proto_tree.c - builds and queries the tree of a .proto file. */
 #include "schemas/proto.h"
 
+#include "base/hex.h"
+
 const struct proto_node *proto_file_of(const struct proto_node *node)
 {
     while (node->parent != NULL)
@@ -113,7 +115,7 @@ bool proto_integer(struct view word, int64_t *out)
     }
     *out = 0;
     for (uint32_t i = 0; i < digits.size; i++) {
-        int digit = work_hex_digit(digits.data[i]);
+        int digit = hex_digit(digits.data[i]);
         if (digit < 0 || digit >= base || *out > (INT64_MAX - digit) / base) return false;
         *out = *out * base + digit;
     }

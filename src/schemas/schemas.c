@@ -9,6 +9,7 @@
 #include "schemas/avro.h"
 #include "schemas/jsonschema.h"
 #include "schemas/proto.h"
+#include "text/text_file.h"
 
 static const struct {
     const char *name, *separator;
@@ -64,8 +65,7 @@ static struct view keep_text(struct work *work, struct parsing *parsing, struct 
     if (text.size == 0 && (work->origin == SCHEMAS_NEW || parsing->input->type != SCHEMAS_PROTOBUF))
         work_invalid(work, "the schema is empty");
     if (!work->relaxed && !utf8_is_valid(text)) work_invalid(work, "the schema is not valid UTF-8");
-    bool marked = work_starts(text, VIEW("\xef\xbb\xbf")); /* A byte order mark. */
-    return work_copy(work, work_slice(text, marked ? 3 : 0, text.size));
+    return work_copy(work, text_file_without_mark(text));
 }
 
 static void run_parse(struct work *work, void *context)

@@ -132,13 +132,6 @@ static inline bool work_is_letter(int c)
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_';
 }
 
-/* -1: not a hexadecimal digit. */
-static inline int work_hex_digit(int c)
-{
-    if (work_is_digit(c)) return c - '0';
-    return (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10 : -1;
-}
-
 bool work_is_identifier(struct view name);
 /* Is `name` one of `words`, which are separated by single spaces? */
 bool work_is_among(struct view name, const char *words);

@@ -63,7 +63,7 @@ static void add_argument(struct collector *collector, struct view word, const ch
 {
     struct view path = view_copy(collector->arena, word), text;
     if (!(view_skip(&path, "@") || view_skip(&path, "-XX:VMOptionsFile=")) ||
-        file_read_all(view_string(path), ARGUMENT_FILE_MAX_BYTES, collector->arena, &text) != 0) {
+        file_read_text(view_string(path), ARGUMENT_FILE_MAX_BYTES, collector->arena, &text) != 0) {
         add_option(collector, word, source);
         return;
     }

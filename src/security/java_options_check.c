@@ -108,10 +108,10 @@ static void check_security_file(struct arena *arena,
     (void)view_skip(&path, "=");
     (void)view_skip(&path, "file:");
     (void)say_bytes(path, shown, sizeof(shown));
-    int error = file_read_all(view_string(path), SECURITY_FILE_MAX_BYTES, arena, &text);
+    int error = file_read_text(view_string(path), SECURITY_FILE_MAX_BYTES, arena, &text);
     if (error != 0 || properties_parse(&file, text, arena, &line) != PROPERTIES_OK) {
         say(say_to, level, SAY_IN_CONFIG, SECURITY_FILE ": cannot read %s: %s", shown,
-            error != 0 ? say_errno(error) : "invalid properties syntax");
+            error != 0 ? file_error(error) : "invalid properties syntax");
         return;
     }
     for (const struct property *at = file.items; at != file.items + file.count; at++) {

@@ -10,6 +10,7 @@
 #include "sys/file.h"
 #include "sys/say.h"
 #include "text/out.h"
+#include "text/text_file.h"
 #include "text/view_text.h"
 
 #define PACKAGE        "org.apache.kafka.common.config.provider."
@@ -68,9 +69,7 @@ static const char *read_file(struct variable *v, const char *path)
     if (error == 0) error = file_read_all(real, FILE_MAX_BYTES, v->arena, &v->value);
     if (error != 0) return MESSAGE(v, "cannot read %s: %s", path, say_errno(error));
     v->read_bytes += v->value.size;
-    return v->value.size == 0 || view_in_range(v->value, 1, 0xff)
-               ? NULL
-               : MESSAGE(v, "%s has a NUL byte; use UTF-8, not UTF-16", path);
+    return text_file_is_text(v->value) ? NULL : MESSAGE(v, "%s: " TEXT_FILE_PROBLEM, path);
 }
 
 static const char *from_file(struct variable *v)

@@ -11,6 +11,7 @@
 #include "serde/schema.h"
 #include "sys/clock.h"
 #include "sys/file.h"
+#include "text/percent.h"
 #include "text/view_text.h"
 
 #define URLS_MAX          8
@@ -119,9 +120,9 @@ static bool read_login(const struct opening *o)
 static bool read_pem(const struct opening *o, const char *name, struct view *out)
 {
     const char *path = property(o, name);
-    int result = path == NULL ? 0 : file_read_all(path, PEM_BYTES, o->arena, out);
+    int result = path == NULL ? 0 : file_read_text(path, PEM_BYTES, o->arena, out);
     return result == 0 || serde_fail(o->error, "%s%s: could not read \"%s\": %s",
-                                     o->options->prefix, name, path, strerror(-result));
+                                     o->options->prefix, name, path, file_error(result));
 }
 
 /* Takes the stores of the Java client and the PEM files of the others. */
@@ -357,19 +358,11 @@ const char *serde_registry_path(struct arena *arena,
                                 const char *name,
                                 const char *rest)
 {
-    struct out path;
-    out_init(&path, arena->mem);
-    out_text(&path, before);
     /* A subject of dots alone would be a step in the path. */
-    bool dots = name[strspn(name, ".")] == '\0';
-    for (const char *at = name; *at != '\0'; at++) {
-        bool plain = isalnum((uint8_t)*at) || *at == '-' || *at == '_' || (*at == '.' && !dots);
-        out_format(&path, plain ? "%c" : "%%%02X", (uint8_t)*at);
-    }
-    out_text(&path, rest);
-    struct view copy = path.failed ? VIEW_NULL : view_copy(arena, out_so_far(&path));
-    out_free(&path);
-    return arena->failed || copy.null ? NULL : view_string(copy);
+    const char *keep = name[strspn(name, ".")] == '\0' ? "" : "-_.";
+    struct view encoded = percent_encode(arena, view_of_string(name), keep);
+    struct view path = view_format(arena, "%s%s%s", before, view_string(encoded), rest);
+    return arena->failed ? NULL : view_string(path);
 }
 
 struct serde_response serde_registry_call(struct serde *serde,
@@ -427,15 +420,8 @@ static int context_size(const char *subject)
 static struct serde_schema_id id_in(const struct json_node *response)
 {
     struct serde_schema_id id = {.number = MAX(json_tree_int(response, "id"), 0)};
-    const char *text = json_tree_text(response, "guid");
-    uint8_t guid[sizeof(id.guid)];
-    size_t size = 0;
-    for (; text != NULL && size < sizeof(guid); text += 2) {
-        text += *text == '-';
-        if (!isxdigit((uint8_t)text[0]) || !isxdigit((uint8_t)text[1])) return id;
-        guid[size++] = (uint8_t)strtol((char[]){text[0], text[1], '\0'}, NULL, 16);
-    }
-    if (size == sizeof(guid)) memcpy(&id.guid, guid, size);
+    struct uuid guid;
+    if (schemas_guid_parse(view_of_string(json_tree_text(response, "guid")), &guid)) id.guid = guid;
     return id;
 }
 

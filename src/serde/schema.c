@@ -87,18 +87,13 @@ int serde_schema_read(struct serde_schema *schema,
                       struct view *out,
                       struct serde_error *error)
 {
-    int result = file_read_all(path, SERDE_SCHEMA_BYTES, &schema->arena, out);
+    int result = file_read_text(path, SERDE_SCHEMA_BYTES, &schema->arena, out);
     if (result != 0 && result != -EFBIG) {
-        serde_fail(error, "%s", result == -ENXIO ? "not a regular file" : strerror(-result));
+        serde_fail(error, "%s", file_error(result));
         return result == -ENOENT ? result : -EINVAL;
     }
-    if (!count_text(schema, result == 0 ? out->size : SERDE_SCHEMA_BYTES + 1, error))
-        return -EINVAL;
-    if (out->size >= 3 && memcmp(out->data, "\xef\xbb\xbf", 3) == 0)
-        *out = view_of(out->data + 3, out->size - 3);
-    if (out->size == 0 || memchr(out->data, '\0', out->size) == NULL) return 0;
-    serde_fail(error, "the file is UTF-16 or binary; save it as UTF-8");
-    return -EINVAL;
+    return count_text(schema, result == 0 ? out->size : SERDE_SCHEMA_BYTES + 1, error) ? 0
+                                                                                       : -EINVAL;
 }
 
 struct schemas_input serde_schema_input(const struct serde_schema *schema, enum schemas_type type)

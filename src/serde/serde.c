@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 
+#include "base/hex.h"
 #include "serde/schema.h"
 #include "sys/memory.h"
 
@@ -82,12 +83,8 @@ bool serde_id_matches(const struct serde_schema_id *named, const struct serde_sc
 
 const char *serde_id_text(const struct serde_schema_id *id, char *out)
 {
-    const uint8_t *guid = (const uint8_t *)&id->guid;
-    size_t size = 0;
     (void)snprintf(out, SERDE_ID_BYTES, "%d", id->number);
-    for (size_t i = 0; id->number == 0 && i < sizeof(id->guid); i++)
-        size += (size_t)snprintf(out + size, SERDE_ID_BYTES - size, "%s%02x",
-                                 i >= 4 && i <= 10 && i % 2 == 0 ? "-" : "", guid[i]);
+    if (id->number == 0) *hex_put_uuid(out, id->guid) = '\0';
     return out;
 }
 

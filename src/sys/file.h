@@ -9,7 +9,18 @@ MUST_USE int file_read_all(const char *path,
                            uint32_t max_bytes,
                            struct arena *arena,
                            struct view *out);
+
+/* The same for the rest of any open file, also a pipe. -EINTR: a signal ended the wait. */
 MUST_USE int file_read_descriptor(int fd,
                                   uint32_t max_bytes,
                                   struct arena *arena,
                                   struct view *out);
+
+/* As file_read_all(), by the rules of text/text_file.h. -EILSEQ: it is no text. */
+MUST_USE int file_read_text(const char *path,
+                            uint32_t max_bytes,
+                            struct arena *arena,
+                            struct view *out);
+
+/* The message for an error of these functions. */
+const char *file_error(int error);

@@ -2,7 +2,9 @@
  * into the arena, and split at the first separator that is not escaped. */
 #include "sys/properties.h"
 
+#include "base/hex.h"
 #include "base/utf8.h"
+#include "text/text_file.h"
 
 struct scan {
     const uint8_t *at;
@@ -40,25 +42,11 @@ static void skip_line(struct scan *in)
         in->at++;
 }
 
-static int hex_digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9') return c - '0';
-    if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-    return -1;
-}
-
 /* The UTF-16 unit after "\u", or -1. */
 static int32_t hex_unit(struct scan *in)
 {
-    if (in->end - in->at < 4) return -1;
-    int32_t unit = 0;
-    for (int i = 0; i < 4; i++) {
-        int digit = hex_digit(in->at[i]);
-        if (digit < 0) return -1;
-        unit = unit * 16 + digit;
-    }
-    in->at += 4;
+    int32_t unit = in->end - in->at < 4 ? -1 : hex_number(in->at, 4);
+    if (unit >= 0) in->at += 4;
     return unit;
 }
 
@@ -228,8 +216,9 @@ enum properties_result properties_parse(struct properties *properties,
     struct scan in = {text.data, text.data + text.size, 1, false};
     while (in.at < in.end) {
         /* At any line, because files get concatenated. */
-        bool marked = in.end - in.at >= 3 && memcmp(in.at, "\xef\xbb\xbf", 3) == 0;
-        if (marked) in.at += 3;
+        struct view rest = text_file_without_mark(view_of(in.at, (uint32_t)(in.end - in.at)));
+        bool marked = rest.data != in.at;
+        in.at = rest.data;
         skip_space(&in);
         if (line_end(&in)) continue;
         if (*in.at == '#' || *in.at == '!') {

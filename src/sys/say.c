@@ -9,6 +9,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/hex.h"
+
 static const char *const level_names[] = {"trace", "debug", "info", "warn", "error", "fatal"};
 
 static const char *const area_names[] = {
@@ -106,15 +108,13 @@ const char *say_bytes(struct view bytes, char *out, size_t size)
 /* Append `text` as the inside of a JSON string. Returns the new end, at most `limit`. */
 static size_t json_text(char *line, size_t at, size_t limit, const char *text)
 {
-    static const char digits[] = "0123456789abcdef";
     for (const uint8_t *p = (const uint8_t *)text; *p != '\0' && at + 6 < limit; p++) {
         if (*p == '"' || *p == '\\') {
             line[at++] = '\\';
             line[at++] = (char)*p;
         } else if (*p < 0x20) {
             memcpy(line + at, "\\u00", 4);
-            line[at + 4] = digits[*p >> 4];
-            line[at + 5] = digits[*p & 15];
+            hex_put(line + at + 4, p, 1);
             at += 6;
         } else {
             line[at++] = (char)*p;

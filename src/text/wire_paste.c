@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "base/bytes.h"
+#include "base/hex.h"
 #include "text/json.h"
 
 #define HEX_DIGITS     "0123456789abcdefABCDEF"
@@ -23,7 +24,7 @@ static int take_digits(const char **at, int radix, int count)
 {
     int value = -1;
     for (; count > 0 && isxdigit((uint8_t)(**at)); count--, (*at)++) {
-        int digit = **at <= '9' ? **at - '0' : tolower(**at) - 'a' + 10;
+        int digit = hex_digit(**at);
         if (digit >= radix) break;
         value = MAX(value, 0) * radix + digit;
     }

@@ -3,19 +3,18 @@
 
 #include <stdio.h>
 
+#include "text/percent.h"
+
 #define ID_BYTES_MAX 64U
 
 void tier_marker_key(const struct tier_format *format,
                      struct view cluster_id,
                      char key[IO_OBJECT_KEY_BYTES])
 {
-    size_t size = (size_t)snprintf(key, IO_OBJECT_KEY_BYTES, "%s" TIER_MARKER_NAME, format->prefix);
-    for (uint32_t i = 0; i < MIN(cluster_id.size, ID_BYTES_MAX); i++) {
-        uint8_t c = cluster_id.data[i];
-        bool plain = c > ' ' && c < 127 && c != '/' && c != '%';
-        size +=
-            (size_t)snprintf(key + size, IO_OBJECT_KEY_BYTES - size, plain ? "%c" : "%%%02X", c);
-    }
+    char id[3 * ID_BYTES_MAX + 1];
+    cluster_id.size = MIN(cluster_id.size, ID_BYTES_MAX);
+    percent_encode_to(id, cluster_id, "!\"#$&'()*+,-.:;<=>?@[\\]^_`{|}~"); /* Not '/' or '%'. */
+    (void)snprintf(key, IO_OBJECT_KEY_BYTES, "%s" TIER_MARKER_NAME "%s", format->prefix, id);
 }
 
 void tier_marker_proposal_key(const struct tier_format *format,

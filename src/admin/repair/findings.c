@@ -5,6 +5,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "text/shell.h"
+
 struct text {
     char bytes[4608];
 };
@@ -158,14 +160,14 @@ void findings_repair_partition(struct repair_run *run,
     put_repair(run, problem, filled.bytes);
 }
 
+#define VALUE_BYTES 4096u /* The longest path. */
+
 void repair_add_option(char *command, size_t capacity, struct repair_option option)
 {
-    static const char plain[] =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=.,:/@";
-    const char *value = option.value;
+    char word[SHELL_QUOTE_BYTES(VALUE_BYTES)];
     size_t used = strlen(command);
-    if (value == NULL) return;
-    const char *quote = value[strspn(value, plain)] == '\0' ? "" : "'";
-    (void)snprintf(command + used, capacity - used, " --%s %s%s%s", option.name, quote,
-                   strchr(value, '\'') == NULL ? value : "...", quote);
+    if (option.value == NULL) return;
+    struct view value = view_of(option.value, (uint32_t)strnlen(option.value, VALUE_BYTES));
+    (void)snprintf(command + used, capacity - used, " --%s %s", option.name,
+                   shell_quote(word, value));
 }

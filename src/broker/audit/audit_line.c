@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/utf8.h"
+#include "text/percent.h"
 
 #define VALUE_BYTES 256u
 
@@ -33,7 +34,7 @@ void audit_line_value(struct audit_line *line, struct view value)
     while (at < value.size && size < VALUE_BYTES) {
         size_t plain = plain_size(value.data + at, value.size - at);
         memcpy(text + size, value.data + at, plain);
-        size += plain > 0 ? plain : (size_t)snprintf(text + size, 4, "%%%02X", value.data[at]);
+        size += plain > 0 ? plain : percent_encode_to(text + size, view_of(value.data + at, 1), "");
         at += MAX(plain, 1u);
     }
     text[size] = '\0';

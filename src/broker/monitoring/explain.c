@@ -12,6 +12,7 @@
 #include "core/group/group_history.h"
 #include "core/group/offsets.h"
 #include "text/json_writer.h"
+#include "text/percent.h"
 
 #define EXPLAIN_ELSEWHERE 421 /* The console asks the next shard. */
 
@@ -30,38 +31,15 @@ struct explained {
 /* ---- the question -----------------------------------------------------------------------------
  */
 
-static int hex(uint8_t c)
-{
-    if (c >= '0' && c <= '9') return c - '0';
-    if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-    return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-}
-
-/* Percent-decoding; what is no escape stays as it is. */
-uint32_t explain_percent_decode(struct view in, uint8_t *out)
-{
-    uint32_t size = 0;
-    for (uint32_t i = 0; i < in.size; i++) {
-        bool escape = in.data[i] == '%' && i + 2 < in.size && hex(in.data[i + 1]) >= 0 &&
-                      hex(in.data[i + 2]) >= 0;
-        out[size++] =
-            escape ? (uint8_t)(hex(in.data[i + 1]) * 16 + hex(in.data[i + 2])) : in.data[i];
-        if (escape) i += 2;
-    }
-    return size;
-}
-
 static bool split(struct view rest, struct asked *out)
 {
     uint32_t at = 0;
     while (at < rest.size && rest.data[at] != '/')
         at++;
     if (at == 0 || at + 1 >= rest.size || rest.size > sizeof(out->bytes)) return false;
-    uint32_t size = explain_percent_decode(view_of(rest.data, at), out->bytes);
-    out->group = view_of(out->bytes, size);
-    uint32_t more =
-        explain_percent_decode(view_of(rest.data + at + 1, rest.size - at - 1), out->bytes + size);
-    out->member = view_of(out->bytes + size, more);
+    out->group = percent_decode_to(out->bytes, view_of(rest.data, at));
+    out->member =
+        percent_decode_to(out->bytes + at, view_of(rest.data + at + 1, rest.size - at - 1));
     return true;
 }
 

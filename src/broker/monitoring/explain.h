@@ -25,9 +25,6 @@ int explain_address(struct shard *shard, struct view rest, struct out *out);
 int explain_access_json(struct shard *shard, struct view rest, struct out *out);
 int explain_access_text(struct shard *shard, struct view rest, struct out *out);
 
-/* `out` has room for in.size bytes. Returns the decoded size. */
-uint32_t explain_percent_decode(struct view in, uint8_t *out);
-
 /* The quorum as this node sees it, and whom it cannot reach. 200; 503: no leader responds. */
 int explain_quorum_json(struct shard *shard, struct view rest, struct out *out);
 int explain_quorum_text(struct shard *shard, struct view rest, struct out *out);

@@ -5,6 +5,8 @@
 #include "broker/security/audit.h"
 #include "broker/security/sasl_node.h"
 #include "text/json_writer.h"
+#include "text/percent.h"
+#include "text/shell.h"
 
 enum word { PRINCIPAL, OPERATION, RESOURCE, HOST, WORDS };
 
@@ -27,7 +29,7 @@ static bool split(struct view rest, struct access *access)
     if (rest.size > sizeof(access->bytes)) return false;
     for (uint32_t i = 0; i < WORDS; i++) {
         if (!authorizer_next_item(&rest, '/', &word)) return false;
-        access->words[i] = view_of(at, explain_percent_decode(word, at));
+        access->words[i] = percent_decode_to(at, word);
         at += access->words[i].size;
     }
     access->tail = rest;
@@ -49,7 +51,7 @@ static bool parse_groups(const struct node *node, struct access *access, struct 
         (authorizer_next_item(&rest, '/', &word) && !unknown && !view_is(word, "member-of")))
         return false;
     for (; authorizer_next_item(&rest, '/', &word); at += names[count++].size)
-        names[count] = view_of(at, explain_percent_decode(word, at));
+        names[count] = percent_decode_to(at, word);
     if (acl_groups_is_principal(access->words[PRINCIPAL])) {
         names[count++] = query->principal_name;
         query->principal_type = PRINCIPAL_USER;
@@ -161,19 +163,11 @@ static void put_code(struct out *out, enum acl_element element, int8_t code)
 /* As one word that is safe to paste into a shell. */
 static void put_word(struct out *out, struct view text)
 {
-    bool plain = true;
-    for (uint32_t i = 0; i < text.size; i++)
-        plain = plain && (isalnum(text.data[i]) || memchr("-_.:/=,@", text.data[i], 8) != NULL);
-    if (!plain) out_char(out, '\'');
-    for (uint32_t i = 0; i < text.size; i++) {
-        if (text.data[i] == '\'')
-            out_text(out, "'\\''");
-        else if (iscntrl(text.data[i]))
-            out_format(out, "'$'\\x%02x''", text.data[i]);
-        else
-            out_char(out, (char)text.data[i]);
-    }
-    if (!plain) out_char(out, '\'');
+    char *word = mem_get(out->mem, SHELL_QUOTE_BYTES(text.size));
+    out->failed |= word == NULL;
+    if (word == NULL) return;
+    out_text(out, shell_quote(word, text));
+    mem_put(out->mem, word, SHELL_QUOTE_BYTES(text.size));
 }
 
 /* As the arguments of `dohle acl add`. */

@@ -11,6 +11,7 @@
 #include "core/config.h"
 #include "security/java_options.h"
 #include "security/providers.h"
+#include "text/text_file.h"
 
 /* With no file and no --data: here, where the user sees it, and not under /tmp. */
 #define SETTINGS_DATA_DIR "dohle-data"
@@ -289,7 +290,7 @@ static bool read_file(struct settings *settings, const struct settings_source *s
 {
     static const char *const words[] = {
         [PROPERTIES_E_ESCAPE] = "\\u without four hexadecimal digits",
-        [PROPERTIES_E_NUL] = "NUL byte; save the file as UTF-8, not UTF-16",
+        [PROPERTIES_E_NUL] = TEXT_FILE_PROBLEM,
         [PROPERTIES_E_TOO_MANY] = "too many settings",
         [PROPERTIES_E_NO_MEMORY] = "out of memory",
     };

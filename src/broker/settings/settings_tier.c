@@ -332,10 +332,10 @@ static bool read_pem(const struct reading *r, const char *id, const char *kind, 
         view_string(view_format(arena, "encryption.key.pairs.%s.%s.key.file", id, kind));
     const char *path = required(r, name);
     if (path[0] == '\0') return false;
-    int error = file_read_all(path, PEM_BYTES_MAX, arena, out);
+    int error = file_read_text(path, PEM_BYTES_MAX, arena, out);
     if (error != 0)
         settings_fault(r->settings, full_name(r, name), "could not read the file: %s",
-                       say_errno(error));
+                       file_error(error));
     return error == 0;
 }
 

@@ -18,9 +18,8 @@ struct rebalance {
     struct layout layout;
     long long raise_to, lower_to, sample_s; /* A factor is 0 without its option. */
     int32_t to[TO_MAX], to_count;
-    struct view file;       /* The text of --apply, */
-    size_t file_room_bytes; /* and the size of its block. */
-    int32_t missing;        /* Entries of the file whose partition does not exist. */
+    struct view file; /* The text of --apply. */
+    int32_t missing;  /* Entries of the file whose partition does not exist. */
 };
 
 /* The options that decide what moves. */
@@ -376,7 +375,7 @@ static int rebalance(struct rebalance *r)
     /* Before the lock is taken, because a pipe can block. */
     if (cli_has(r->cli, "apply")) {
         r->file =
-            cli_read_text(r->cli, cli_value(r->cli, "apply"), PLAN_FILE_BYTES, &r->file_room_bytes);
+            cli_read_text(r->cli, cli_value(r->cli, "apply"), PLAN_FILE_BYTES, &r->cli->lists);
         if (r->file.null || !talk_renew(&r->command.talk)) return CLI_FAILED;
     }
     if (moves_command_measure(r->cli) == BALANCE_LOAD)
@@ -395,11 +394,6 @@ static int run(struct cli *cli)
         code = moves_show_status(&r.command.talk);
     else if (code == CLI_OK)
         code = cli_has(cli, "cancel") ? cancel(&r) : rebalance(&r);
-    if (!r.file.null) {
-        void *block;
-        memcpy((void *)&block, (const void *)&r.file.data, sizeof(block)); /* Ours to give back. */
-        mem_put(cli->mem, block, r.file_room_bytes);
-    }
     layout_free(&r.layout);
     talk_close(&r.command.talk);
     return code;

@@ -185,14 +185,8 @@ static enum cli_exit parse_plan(struct talk *talk,
 static enum cli_exit read_plan(struct talk *talk, struct offset_rows *rows)
 {
     const char *path = cli_value(talk->cli, "from-file");
-    size_t size_bytes = 0;
-    struct view text = cli_read_text(talk->cli, path, PLAN_FILE_BYTES, &size_bytes);
-    if (text.null) return CLI_FAILED;
-    enum cli_exit code = parse_plan(talk, path, text, rows);
-    void *block;
-    memcpy((void *)&block, (const void *)&text.data, sizeof(block));
-    if (size_bytes > 0) mem_put(talk->cli->mem, block, size_bytes);
-    return code;
+    struct view text = cli_read_text(talk->cli, path, PLAN_FILE_BYTES, &talk->cli->lists);
+    return text.null ? CLI_FAILED : parse_plan(talk, path, text, rows);
 }
 
 /* The partitions that --topic names, or else those with a committed offset. */

@@ -54,12 +54,8 @@ static struct view read_password(struct cli *cli, struct arena *arena)
         (void)cli_fail(cli, CLI_FAILED, "the passwords differ");
         return VIEW_NULL;
     }
-    size_t room_bytes = 0;
-    struct view text =
-        cli_read_text(cli, path != NULL ? path : "-", USERS_PASSWORD_MAX_BYTES, &room_bytes);
-    if (text.null) return text;
-    struct view password = view_copy(arena, text);
-    mem_put(cli->mem, (void *)(uintptr_t)text.data, room_bytes);
+    struct view password =
+        cli_read_text(cli, path != NULL ? path : "-", USERS_PASSWORD_MAX_BYTES, arena);
     for (uint32_t at = password.size; at > 0 && isspace(password.data[at - 1]); at--)
         if (password.data[at - 1] == '\n' || password.data[at - 1] == '\r') password.size = at - 1;
     return password;

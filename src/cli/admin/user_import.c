@@ -183,11 +183,9 @@ static int check_replaced(struct cli *cli, const struct users_export *export)
 static int read_export(struct cli *cli, struct arena *arena, struct users_export *out)
 {
     const char *path = cli->words[0];
-    size_t room_bytes = 0;
-    struct view text = cli_read_text(cli, path, FILE_MAX_BYTES, &room_bytes);
+    struct view text = cli_read_text(cli, path, FILE_MAX_BYTES, arena);
     if (text.null) return CLI_FAILED;
     const char *error = users_export_parse(arena, text, out);
-    mem_put(cli->mem, (void *)(uintptr_t)text.data, room_bytes);
     if (error == NULL) return check_replaced(cli, out);
     return out->line > 0 ? cli_fail(cli, CLI_FAILED, "%s:%u: %s", path, out->line, error)
                          : cli_fail(cli, CLI_FAILED, "%s: %s", path, error);

@@ -219,13 +219,13 @@ static void escape_credentials(struct out *out, struct view text)
 
 /* As cli_read_text(). A command may read its settings several times, but a pipe such as <(...) has
  * them only the first time. */
-static struct view read_text(struct config_reader *r, size_t *room_bytes)
+static struct view read_text(struct config_reader *r)
 {
     static char *pipe_path, *pipe_text;
     struct stat status;
     if (pipe_path != NULL && strcmp(pipe_path, r->source) == 0) return view_of_string(pipe_text);
     bool is_pipe = stat(r->source, &status) == 0 && S_ISFIFO(status.st_mode);
-    struct view text = cli_read_text(r->cli, r->source, CONFIG_FILE_BYTES, room_bytes);
+    struct view text = cli_read_text(r->cli, r->source, CONFIG_FILE_BYTES, r->arena);
     if (!is_pipe || text.size == 0 || pipe_text != NULL) return text;
     pipe_text = strndup((const char *)text.data, text.size);
     if (pipe_text != NULL) pipe_path = strdup(r->source);
@@ -236,13 +236,11 @@ static enum cli_exit read_file(struct config_reader *r)
 {
     struct properties all = {0};
     struct out escaped;
-    size_t room = 0;
     uint32_t line = 0;
-    struct view text = read_text(r, &room);
+    struct view text = read_text(r);
     if (text.null) return CLI_FAILED;
     out_init(&escaped, r->cli->mem);
     escape_credentials(&escaped, text);
-    if (room > 0) mem_put(r->cli->mem, (void *)(uintptr_t)text.data, room);
     enum properties_result result =
         escaped.failed ? PROPERTIES_E_NO_MEMORY
                        : properties_parse(&all, out_so_far(&escaped), r->arena, &line);
@@ -256,8 +254,7 @@ static enum cli_exit read_file(struct config_reader *r)
     return (enum cli_exit)cli_fail(r->cli, CLI_USAGE, "%s:%u: %s", r->source, line,
                                    result == PROPERTIES_E_ESCAPE
                                        ? "invalid \\u escape; write a backslash as \\\\"
-                                   : result == PROPERTIES_E_NUL ? "NUL byte; save the file as UTF-8"
-                                                                : "too many properties");
+                                       : "too many properties");
 }
 
 enum cli_exit client_config_read_properties(struct cli *cli,

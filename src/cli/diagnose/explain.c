@@ -1,36 +1,25 @@
 /* explain.c - `dohle explain ...`: ask a running node why something is as it is. */
 #include "cli/client/ask.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
 
-/* Append `text` percent-encoded. False: the path is full. */
-static bool append(char *path, const char *text)
-{
-    size_t at = strlen(path);
-    for (; *text != '\0'; text++) {
-        unsigned char c = (unsigned char)*text;
-        bool plain = isalnum(c) || strchr("-._~", c) != NULL;
-        if (at + 4 > ASK_PATH_BYTES) return false;
-        at += (size_t)snprintf(path + at, 4, plain ? "%c" : "%%%02X", c);
-    }
-    return true;
-}
+#include "text/percent.h"
 
 /* Ask for `/explain/WHAT/WORD...`. */
 static int ask_with(struct cli *cli, const char *what, const char *const *words, uint32_t count)
 {
-    char path[ASK_PATH_BYTES] = "";
+    char path[4 * ASK_PATH_BYTES]; /* With room to encode a word before its size is checked. */
     struct ask_target target;
     enum cli_exit code = ask_where(cli, &target);
     if (code != CLI_OK) return (int)code;
-    (void)snprintf(path, sizeof(path), "/explain/%s%s", cli_has(cli, "json") ? "" : "text/", what);
+    size_t size = (size_t)snprintf(path, ASK_PATH_BYTES, "/explain/%s%s",
+                                   cli_has(cli, "json") ? "" : "text/", what);
     for (uint32_t i = 0; i < count; i++) {
-        bool fits = strlen(path) + 2 < sizeof(path);
-        if (fits) (void)snprintf(path + strlen(path), 2, "/");
-        if (!fits || !append(path, words[i]))
-            return cli_fail(cli, CLI_USAGE, "the ids are too long");
+        struct view word = view_of(words[i], (uint32_t)strnlen(words[i], ASK_PATH_BYTES - 1));
+        path[size++] = '/';
+        size += percent_encode_to(path + size, word, "-._~");
+        if (size >= ASK_PATH_BYTES) return cli_fail(cli, CLI_USAGE, "the ids are too long");
     }
     int status = ask_get(&target, path, &cli->out);
     if (status == -ETIMEDOUT) {

@@ -14,15 +14,15 @@ enum cli_exit start_load_settings(struct cli *cli,
                                   struct arena *config,
                                   const struct say *say)
 {
-    size_t room = 0;
-    if (source.file != NULL && source.text.data == NULL) {
-        source.text = cli_read_file(cli, source.file, START_FILE_BYTES, &room);
-        if (source.text.null) return CLI_FAILED;
-    }
-    bool fine = settings_load(settings, &source, config, say);
-    char *text;
-    memcpy(&text, &source.text.data, sizeof(text)); /* Ours to give back. */
-    if (room > 0) mem_put(cli->mem, text, room);
+    struct arena file;
+    arena_init(&file, cli->mem, 0);
+    /* With its byte order mark, which `dohle check migration` reports. */
+    if (source.file != NULL && source.text.data == NULL)
+        source.text = cli_read_file(cli, source.file, START_FILE_BYTES, &file);
+    bool unread = source.file != NULL && source.text.null;
+    bool fine = !unread && settings_load(settings, &source, config, say);
+    arena_free(&file);
+    if (unread) return CLI_FAILED;
     if (!fine) {
         cli_hint(cli, "run `dohle config explain NAME` for the valid values");
         return CLI_FAILED;

@@ -13,8 +13,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/hex.h"
 #include "base/search.h"
 #include "sys/platform/platform.h"
+#include "text/text_file.h"
 
 #define ACK_TIMEOUT_DEFAULT_MS 30000 /* Outlasts the failover after a broker's crash. */
 #define PURGE_WAIT_MS          500
@@ -209,8 +211,12 @@ static bool trim_line(struct produce *produce, struct produce_bytes *line)
     size_t size = line->size;
     if (!produce->raw && (produce->line_number == 1 || produce->format == PRODUCE_JSON)) {
         struct view start = view_of(line->ptr, (uint32_t)MIN(size, 3));
-        if (!cli_skip_bom(produce->client.cli, &start)) return false;
-        size_t skipped = MIN(size, 3) - start.size;
+        if (text_file_is_utf16(start)) {
+            cli_fail(produce->client.cli, CLI_FAILED,
+                     "the input is UTF-16; convert it with `iconv -f UTF-16 -t UTF-8`");
+            return false;
+        }
+        size_t skipped = start.size - text_file_without_mark(start).size;
         *line = (struct produce_bytes){line->ptr + skipped, size - skipped};
     }
     if (!produce->raw && newline && line->size > 0 && line->ptr[line->size - 1] == '\r')
@@ -326,23 +332,19 @@ static enum cli_exit read_lines(struct produce *produce, FILE *in)
 
 static enum cli_exit read_whole(struct produce *produce, const char *path)
 {
-    struct cli *cli = produce->client.cli;
-    size_t room = 0;
-    struct view bytes = cli_read_file(cli, path, produce->size_max_bytes, &room);
-    if (bytes.null) {
-        if (errno == EFBIG) hint_at_size_limit(produce);
-        return CLI_FAILED;
-    }
-    char *mine;
-    memcpy(&mine, &bytes.data, sizeof(mine)); /* Ours to give back. */
+    struct arena file;
+    arena_init(&file, produce->client.cli->mem, 0);
+    struct view bytes = cli_read_file(produce->client.cli, path, produce->size_max_bytes, &file);
+    if (bytes.null && errno == EFBIG) hint_at_size_limit(produce);
     struct produce_record record = {
         .key = produce->key,
-        .value = {mine == NULL ? "" : mine, bytes.size},
+        .value = {(char *)(uintptr_t)bytes.data, bytes.size},
         .partition = produce->partition,
     };
     produce->active_ms = clock_now_ms();
-    bool fine = produce_send(produce, &record);
-    if (room > 0) mem_put(cli->mem, mine, room);
+    bool fine = !bytes.null && produce_send(produce, &record);
+    arena_free(&file);
+    if (bytes.null) return CLI_FAILED;
     return fine || produce->failed > 0 ? CLI_OK : CLI_FAILED; /* What failed is told at the end. */
 }
 
@@ -383,8 +385,8 @@ static enum cli_exit read_separator(struct produce *produce, struct cli *cli)
         if (c == '\\' && letter != NULL) {
             c = bytes[letter - letters];
             at++;
-        } else if (c == '\\' && *at == 'x' && strspn(at + 1, "0123456789abcdefABCDEF") >= 2) {
-            c = (char)strtol((char[]){at[1], at[2], '\0'}, NULL, 16);
+        } else if (c == '\\' && *at == 'x' && hex_number(at + 1, 2) >= 0) {
+            c = (char)hex_number(at + 1, 2);
             at += 3;
         }
         produce->separator[produce->separator_size++] = c;

@@ -60,8 +60,7 @@ static bool looks_like_avro(struct cli *cli, struct view text)
 
 static enum cli_exit put_file(struct cli *cli, struct json_writer *w, bool *like_avro)
 {
-    size_t room_bytes = 0;
-    struct view text = cli_read_text(cli, cli->words[1], FILE_BYTES, &room_bytes);
+    struct view text = cli_read_text(cli, cli->words[1], FILE_BYTES, &cli->lists);
     if (text.null) return CLI_FAILED;
     enum cli_exit code = CLI_OK;
     uint32_t blanks = 0;
@@ -73,7 +72,6 @@ static enum cli_exit put_file(struct cli *cli, struct json_writer *w, bool *like
                                        blanks == text.size ? "empty" : "not UTF-8");
     if (code == CLI_OK) JSON_PUT(w, JSON_STRING("schema", text));
     *like_avro = code == CLI_OK && looks_like_avro(cli, text);
-    if (room_bytes > 0) mem_put(cli->mem, (void *)(uintptr_t)text.data, room_bytes);
     return code;
 }
 

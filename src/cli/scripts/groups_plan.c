@@ -38,15 +38,11 @@ static bool parse_line(struct view text, struct plan_line *out)
 static struct view plan_text(struct script *script)
 {
     static struct view text = {.null = true};
-    size_t room_bytes = 0;
     if (!text.null) return text;
     const char *path = script_value(script, "from-file"); /* "-" is not standard input. */
-    struct view read = cli_read_file(script->cli, strcmp(path, "-") == 0 ? "./-" : path,
-                                     PLAN_FILE_BYTES, &room_bytes);
-    if (read.null) return read;
-    text = view_of_string(script_string(script, read));
-    if (room_bytes > 0) mem_put(script->cli->mem, (void *)(uintptr_t)read.data, room_bytes);
-    while (text.size > 0 && text.data[text.size - 1] == '\n')
+    text = cli_read_text(script->cli, strcmp(path, "-") == 0 ? "./-" : path, PLAN_FILE_BYTES,
+                         &script->arena);
+    while (text.size > 0 && (text.data[text.size - 1] == '\n' || text.data[text.size - 1] == '\r'))
         text.size--;
     return text;
 }

@@ -330,10 +330,10 @@ static bool read_properties(struct script *script, const char *path, struct prop
 {
     struct view text;
     uint32_t line = 0;
-    int result = file_read_all(path, PROPERTIES_FILE_BYTES, &script->arena, &text);
+    int result = file_read_text(path, PROPERTIES_FILE_BYTES, &script->arena, &text);
     if (result != 0)
         (void)cli_fail(script->cli, CLI_FAILED, "could not read \"%s\": %s", path,
-                       strerror(-result));
+                       file_error(result));
     else if (properties_parse(out, text, &script->arena, &line) != PROPERTIES_OK)
         (void)cli_fail(script->cli, CLI_FAILED, "%s:%u: invalid property", path, line);
     else

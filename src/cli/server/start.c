@@ -80,7 +80,6 @@ struct start {
     struct arena config;
     struct settings settings;
     struct view file_text; /* Of the settings file, if it was read early. It may be a pipe. */
-    size_t file_room_bytes;
     struct start_test test;
     struct start_cluster cluster; /* `count` is 0 without --nodes, until the node serves. */
     const char *set[START_SETTINGS_MAX];
@@ -600,7 +599,7 @@ static enum cli_exit check_file_for_port(struct start *start)
     struct properties given = {0};
     uint32_t line = 0;
     if (file == NULL) return CLI_OK;
-    start->file_text = cli_read_text(start->cli, file, START_FILE_BYTES, &start->file_room_bytes);
+    start->file_text = cli_read_text(start->cli, file, START_FILE_BYTES, &start->cli->lists);
     if (start->file_text.null) return CLI_FAILED;
     if (properties_parse(&given, start->file_text, &start->config, &line) != PROPERTIES_OK ||
         (properties_find(&given, VIEW("listeners")) == NULL &&
@@ -690,7 +689,6 @@ static int run(struct cli *cli)
     enum cli_exit code = start_launch_is_node() ? run_cluster_node(&start) : run_server(&start);
     start_declarations_free(&start.declarations);
     settings_close(&start.settings);
-    mem_put(cli->mem, (void *)(uintptr_t)start.file_text.data, start.file_room_bytes);
     arena_free(&start.config);
     return code;
 }

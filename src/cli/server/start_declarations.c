@@ -137,11 +137,10 @@ static bool has_section(struct cli *cli, const char *path)
     struct view rest = VIEW_NULL;
     bool found = false;
     arena_init(&arena, cli->mem, 0);
-    if (file_read_all(path, DECLARE_TEXT_MAX_BYTES, &arena, &rest) != 0) rest = VIEW_NULL;
+    if (file_read_text(path, DECLARE_TEXT_MAX_BYTES, &arena, &rest) != 0) rest = VIEW_NULL;
     while (!rest.null && !found) {
         struct view line = view_until(&rest, '\n');
-        while (line.size > 0 &&
-               (line.data[0] >= 0x80 || strchr(BLANKS "{\"", line.data[0]) != NULL))
+        while (line.size > 0 && strchr(BLANKS "{\"", line.data[0]) != NULL)
             line = view_of(line.data + 1, line.size - 1);
         for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
             struct view after = line;

@@ -11,6 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "text/text_file.h"
+
 /* Captures in regular files are streamed, so that their size is not limited. */
 static bool is_capture_file(const char *path)
 {
@@ -25,8 +27,6 @@ static bool is_capture_file(const char *path)
 
 static enum cli_exit read_input(struct cli *cli, const char *word, struct out *out)
 {
-    size_t room = 0;
-    struct out text;
     if (strcmp(word, "-") != 0 && access(word, F_OK) != 0) {
         const char *error = wire_paste(word, out);
         if (error == NULL && out->size_bytes > 0) return CLI_OK;
@@ -37,16 +37,14 @@ static enum cli_exit read_input(struct cli *cli, const char *word, struct out *o
             cli, CLI_USAGE, "\"%s\" is neither an existing file nor bytes in a known notation",
             word);
     }
-    struct view raw = cli_read_text(cli, word, WIRE_INPUT_MAX, &room);
+    struct view raw = text_file_without_mark(cli_read_file(cli, word, WIRE_INPUT_MAX, &cli->lists));
     if (raw.null) return CLI_FAILED;
-    bool is_text = wire_paste_is_text(raw);
-    out_init(&text, cli->mem);
-    out_view(is_text ? &text : out, raw);
-    out_char(&text, '\0');
-    if (room > 0) mem_put(cli->mem, (void *)(uintptr_t)raw.data, room);
-    const char *error = text.failed || out->failed ? "out of memory" : NULL;
-    if (error == NULL && is_text) error = wire_paste(text.text, out);
-    out_free(&text);
+    const char *error = text_file_is_utf16(raw) ? TEXT_FILE_PROBLEM : NULL;
+    if (wire_paste_is_text(raw))
+        error = wire_paste((const char *)raw.data, out);
+    else
+        out_view(out, raw);
+    if (out->failed) error = "out of memory";
     return error == NULL ? CLI_OK : (enum cli_exit)cli_fail(cli, CLI_FAILED, "%s", error);
 }
 

@@ -52,7 +52,6 @@ static int run(struct cli *cli)
 {
     struct wire_choice choice;
     int16_t version;
-    size_t room_bytes = 0;
 
     enum cli_exit code = wire_choose(cli, cli->words[0], &choice);
     if (code != CLI_OK) return (int)code;
@@ -65,11 +64,8 @@ static int run(struct cli *cli)
     if (code != CLI_OK) return (int)code;
     struct frame_kind kind = frame_kind_of(choice.messages[0], version);
     struct view json =
-        cli_read_text(cli, cli->word_count > 1 ? cli->words[1] : "-", WIRE_INPUT_MAX, &room_bytes);
-    if (json.null) return CLI_FAILED;
-    int result = encode(cli, &kind, json);
-    mem_put(cli->mem, (void *)(uintptr_t)json.data, room_bytes);
-    return result;
+        cli_read_text(cli, cli->word_count > 1 ? cli->words[1] : "-", WIRE_INPUT_MAX, &cli->lists);
+    return json.null ? CLI_FAILED : encode(cli, &kind, json);
 }
 
 static const struct cli_option options[] = {

@@ -253,9 +253,9 @@ static struct view property(struct web_registry *registry, const char *name)
 static bool read_pem(struct web_call *call, struct view path, struct view *out)
 {
     int result =
-        path.size == 0 ? 0 : file_read_all(view_string(path), PEM_BYTES, &call->arena, out);
+        path.size == 0 ? 0 : file_read_text(view_string(path), PEM_BYTES, &call->arena, out);
     return result == 0 || console_fail(call->http, 500, "could not read \"%s\": %s",
-                                       view_string(path), strerror(-result));
+                                       view_string(path), file_error(result));
 }
 
 static bool open_tls(struct web_call *call, struct web_registry *registry, struct endpoint *out)

@@ -1,5 +1,4 @@
 /* web_subjects.c - the `registry` call, which reads and changes subjects for their pages. */
-#include <ctype.h>
 #include <stdlib.h>
 
 #include "base/view_sort.h"
@@ -9,6 +8,7 @@
 #include "gen/metadata_request.h"
 #include "gen/metadata_response.h"
 #include "text/json_writer.h"
+#include "text/percent.h"
 #include "text/view_text.h"
 
 #define PAGE_SUBJECTS    5000
@@ -129,19 +129,10 @@ static const char *path_of(struct web_call *call,
                            struct view subject,
                            const char *after)
 {
-    struct out path;
-    out_init(&path, &call->http->mem);
-    out_text(&path, before);
-    for (uint32_t i = 0; i < subject.size; i++) {
-        uint8_t c = subject.data[i];
-        out_format(&path, isalnum(c) || c == '-' || c == '_' ? "%c" : "%%%02X", c);
-    }
-    out_text(&path, after);
-    struct view copy = view_copy(&call->arena, out_so_far(&path));
-    bool complete =
-        (!path.failed && !call->arena.failed) || console_fail(call->http, 500, "out of memory");
-    out_free(&path);
-    return complete ? view_string(copy) : NULL;
+    struct view encoded = percent_encode(&call->arena, subject, "-_");
+    struct view path = view_format(&call->arena, "%s%s%s", before, view_string(encoded), after);
+    bool complete = !call->arena.failed || console_fail(call->http, 500, "out of memory");
+    return complete ? view_string(path) : NULL;
 }
 
 static struct json_object *get(struct web_call *call,

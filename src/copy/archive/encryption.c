@@ -30,8 +30,8 @@ const char *encryption_open(const char *path, struct arena *arena, struct encryp
     struct encryption *encryption = *out = backup_get(arena, sizeof(**out));
     struct data_key *key = &encryption->own;
     struct view pem;
-    int error = file_read_all(path, KEY_FILE_BYTES, arena, &pem);
-    if (error != 0) return strerror(-error);
+    int error = file_read_text(path, KEY_FILE_BYTES, arena, &pem);
+    if (error != 0) return file_error(error);
     encryption->keyring = tier_keyring_new();
     if (encryption->keyring == NULL) backup_out_of_memory();
     const char *problem = tier_keyring_add(encryption->keyring, KEY_ID, pem, pem);

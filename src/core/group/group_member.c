@@ -1,4 +1,5 @@
 /* group_member.c - what the members of all types of group have in common. */
+#include "base/hex.h"
 #include "base/utf8_repair.h"
 #include "base/uuid.h"
 #include "core/group/group_internal.h"
@@ -53,17 +54,6 @@ void group_member_unlink(struct group_member *member)
 
 #define UUID_TEXT_BYTES 36u
 
-/* "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx", as Java's UUIDs are written. */
-static void uuid_long(uint8_t *at, struct uuid id)
-{
-    static const char digits[] = "0123456789abcdef";
-    for (uint32_t i = 0; i < sizeof(id.bytes); i++) {
-        if (i == 4 || i == 6 || i == 8 || i == 10) *at++ = '-';
-        *at++ = (uint8_t)digits[id.bytes[i] >> 4];
-        *at++ = (uint8_t)digits[id.bytes[i] & 15];
-    }
-}
-
 struct view group_member_id_make(struct step *step, struct view prefix)
 {
     struct uuid id = step_uuid(step);
@@ -78,6 +68,6 @@ struct view group_member_id_make(struct step *step, struct view prefix)
     }
     if (prefix.size > 0) memcpy(text, prefix.data, prefix.size);
     text[prefix.size] = '-';
-    uuid_long(text + prefix.size + 1, id);
+    hex_put_uuid((char *)text + prefix.size + 1, id);
     return view_of(text, size);
 }

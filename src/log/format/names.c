@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/hex.h"
 #include "base/limits.h"
 #include "log/log_manager.h"
 
@@ -21,11 +22,8 @@ static bool names_hex(const char *text, size_t size)
 static struct uuid names_uuid(const char *text)
 {
     struct uuid id = {{0}};
-    for (size_t i = 0; i < UUID_HEX_SIZE; i++) {
-        char c = text[i];
-        uint8_t digit = (uint8_t)(c <= '9' ? c - '0' : c - 'a' + 10);
-        id.bytes[i / 2] = (uint8_t)(id.bytes[i / 2] << 4 | digit);
-    }
+    for (size_t i = 0; i < sizeof(id.bytes); i++)
+        id.bytes[i] = (uint8_t)hex_number(text + 2 * i, 2);
     return id;
 }
 
@@ -103,8 +101,7 @@ struct dir_name_text names_with_suffix(struct view topic,
                                        const char *suffix)
 {
     char hex[UUID_HEX_SIZE + 1];
-    for (uint32_t i = 0; i < 16; i++)
-        snprintf(hex + 2 * i, 3, "%02x", id.bytes[i]);
+    *hex_put(hex, id.bytes, sizeof(id.bytes)) = '\0';
     char tail[80];
     int tail_size = snprintf(tail, sizeof(tail), "-%d.%s-%s", partition, hex, suffix);
     assert(tail_size > 0);

@@ -42,13 +42,9 @@ static void fail(struct builder *b, const struct source_file *file, const char *
 
 static struct view read_file(struct builder *b, const struct source_file *file)
 {
-    struct view text;
-    int error = file_read_all(file->path, SASL_FILE_MAX_BYTES, b->arena, &text);
-    if (error != 0) {
-        fail(b, file, say_errno(error));
-        return VIEW("");
-    }
-    (void)view_skip(&text, "\xef\xbb\xbf");
+    struct view text = VIEW("");
+    int error = file_read_text(file->path, SASL_FILE_MAX_BYTES, b->arena, &text);
+    if (error != 0) fail(b, file, file_error(error));
     return config_trim(text);
 }
 

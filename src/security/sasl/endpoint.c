@@ -262,8 +262,8 @@ static bool is_misconfigured(const struct functions *lib, CURL *curl, CURLcode c
 const char *endpoint_read(const struct endpoint *endpoint, struct arena *arena, struct view *body)
 {
     if (!endpoint->path.null) {
-        int error = file_read_all(view_string(endpoint->path), SASL_FILE_MAX_BYTES, arena, body);
-        return error == 0 ? NULL : say_errno(error);
+        int error = file_read_text(view_string(endpoint->path), SASL_FILE_MAX_BYTES, arena, body);
+        return error == 0 ? NULL : file_error(error);
     }
     const struct functions *lib = endpoint->curl;
     CURL *curl = lib->curl_easy_init();

@@ -1,31 +1,16 @@
 /* grant.c - see grant.h. */
 #include "security/sasl/grant.h"
 
-#include <ctype.h>
-
 #include "security/sasl/oauth.h"
-#include "text/out.h"
+#include "text/percent.h"
 
 #define RETRY_AFTER_MAX_MS 60000
-
-struct view grant_encode(struct arena *arena, struct view text)
-{
-    struct out out;
-    out_init(&out, arena->mem);
-    for (uint32_t i = 0; i < text.size; i++) {
-        uint8_t c = text.data[i];
-        out_format(&out, isalnum(c) || c == '-' || c == '.' || c == '_' ? "%c" : "%%%02X", c);
-    }
-    if (out.failed) arena->failed = true;
-    struct view encoded = view_copy(arena, out_so_far(&out));
-    out_free(&out);
-    return encoded;
-}
 
 const char *grant_field(struct arena *arena, const char *name, struct view value)
 {
     if (value.size == 0) return "";
-    return view_string(view_format(arena, "&%s=%s", name, view_string(grant_encode(arena, value))));
+    return view_string(
+        view_format(arena, "&%s=%s", name, view_string(percent_encode(arena, value, GRANT_PLAIN))));
 }
 
 struct view grant_authorization(struct arena *arena, struct view id, struct view secret)
@@ -39,7 +24,8 @@ static bool repeats(struct arena *arena, struct view text, struct view secret)
 {
     if (secret.size == 0) return false;
     const char *part = view_string(view_copy(arena, secret));
-    return view_contains(text, part) || view_contains(grant_encode(arena, text), part);
+    return view_contains(text, part) ||
+           view_contains(percent_encode(arena, text, GRANT_PLAIN), part);
 }
 
 static bool repeats_request(struct arena *arena, struct view text, const struct endpoint *endpoint)

@@ -20,8 +20,8 @@ struct grant grant_request(const struct endpoint *endpoint,
                            struct view secret,
                            struct arena *arena);
 
-/* Percent-encodes all but letters, digits and "-._", in the arena. */
-struct view grant_encode(struct arena *arena, struct view text);
+/* What percent-encoding keeps in a form's values and in a client's credentials. */
+#define GRANT_PLAIN "-._"
 
 /* "&NAME=VALUE" in the arena, or "" for an empty value. */
 const char *grant_field(struct arena *arena, const char *name, struct view value);

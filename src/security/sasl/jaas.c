@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "text/out.h"
+#include "text/text_file.h"
 #include "text/view_text.h"
 
 struct parser {
@@ -224,8 +225,8 @@ static void parse_module(struct parser *p, bool wanted)
 static struct parser begin(struct arena *arena, struct view text, bool file)
 {
     struct parser p = {.arena = arena, .rest = text, .file = file, .out.line = 1};
-    (void)view_skip(&p.rest, "\xef\xbb\xbf");
-    if (text.size > 0 && !view_in_range(text, 1, 0xff)) fail(&p, "NUL byte; use UTF-8, not UTF-16");
+    p.rest = text_file_without_mark(text);
+    if (!text_file_is_text(text)) fail(&p, TEXT_FILE_PROBLEM);
     return p;
 }
 

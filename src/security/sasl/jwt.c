@@ -1,7 +1,8 @@
 /* jwt.c - parses JSON Web Tokens and validates their claims. */
-#include <json-c/json_visit.h>
-
+#include "base/utf8.h"
 #include "security/sasl/oauth.h"
+#include "text/json_tree/json_tree.h"
+#include "text/text_file.h"
 
 #define JSON_DEPTH_MAX 16
 #define SCOPES_MAX     1024u
@@ -9,8 +10,7 @@
 
 json_object *jwt_json(struct view text)
 {
-    (void)view_skip(&text, "\xef\xbb\xbf");
-    text = config_trim(text);
+    text = config_trim(text_file_without_mark(text));
     /* json-c cuts a member name at NUL, so "sub\u0000x" would replace "sub". */
     if (text.size == 0 || view_contains(text, "\\u0000")) return NULL;
     json_tokener *tokener = json_tokener_new_ex(JSON_DEPTH_MAX);
@@ -54,29 +54,22 @@ int64_t jwt_time_ms(const struct jwt *jwt, const char *claim)
     return seconds >= 0 ? (int64_t)(MIN(seconds, SECONDS_MAX) * 1000) : JWT_TIME_INVALID;
 }
 
-/* NOLINTNEXTLINE(readability-non-const-parameter): json-c sets the signature. */
-static int count_member(json_object *value,
-                        int flags,
-                        json_object *parent,
-                        const char *name,
-                        size_t *index,
-                        void *count)
+/* json-c keeps the last of two members with one name. It also replaces half a surrogate pair with
+ * U+FFFD, so such a name could hide another. Text that cannot be checked counts as a duplicate. */
+static bool has_duplicate(struct arena *arena, struct view text)
 {
-    *(uint32_t *)count += name != NULL && flags != JSON_C_VISIT_SECOND;
-    return JSON_C_VISIT_RETURN_CONTINUE;
-}
-
-/* json-c keeps the last of two members with one name, so the text then has more colons. */
-static bool has_duplicate(struct view text, json_object *parsed)
-{
-    uint32_t members = 0, colons = 0;
-    bool quoted = false;
-    for (uint32_t i = 0; i < text.size; i++) {
-        quoted ^= text.data[i] == '"';
-        colons += !quoted && text.data[i] == ':';
-        if (text.data[i] == '\\') i++;
+    struct json_tree_error error;
+    const struct json_node *root =
+        json_tree_parse(config_trim(text_file_without_mark(text)), JSON_TREE_RELAXED,
+                        JSON_DEPTH_MAX, arena, &error);
+    if (root == NULL) return true;
+    for (const struct json_node *node = root; node < json_tree_after(root); node++) {
+        JSON_TREE_NAMES (name, node)
+            if (!utf8_is_valid(json_tree_view(name))) return true;
+        if (node->kind == JSON_TREE_OBJECT && json_tree_repeated_name(node, arena) != NULL)
+            return true;
     }
-    return json_c_visit(parsed, 0, count_member, &members) != 0 || colons != members;
+    return arena->failed;
 }
 
 bool jwt_parse(struct arena *arena, struct view text, struct jwt *out)
@@ -89,7 +82,7 @@ bool jwt_parse(struct arena *arena, struct view text, struct jwt *out)
     struct view claims = view_unbase64url(arena, view_until(&text, '.'));
     out->header = jwt_json(header);
     out->claims = jwt_json(claims);
-    out->has_duplicate = has_duplicate(header, out->header) || has_duplicate(claims, out->claims);
+    out->has_duplicate = has_duplicate(arena, header) || has_duplicate(arena, claims);
     out->is_signed = text.size > 0;
     return out->header != NULL && out->claims != NULL && !view_unbase64url(arena, text).null;
 }

@@ -6,6 +6,7 @@
 #include "security/sasl/oauth.h"
 #include "security/sasl/token_cache.h"
 #include "text/out.h"
+#include "text/percent.h"
 
 #define SETTING OAUTH_TOKEN_URL
 #define URN     "urn:ietf:params:oauth:"
@@ -111,8 +112,8 @@ static void set_client_secret(struct sasl_settings *settings,
             " needs sasl.oauthbearer.client.credentials.client.id and .secret, or sasl.oauthbearer.assertion.claim.iss or .file");
     if (view_is_ignoring_case(sasl_setting(settings, "sasl.oauthbearer.header.urlencode"),
                               "true")) {
-        id = grant_encode(arena, id);
-        secret = grant_encode(arena, secret);
+        id = percent_encode(arena, id, GRANT_PLAIN);
+        secret = percent_encode(arena, secret, GRANT_PLAIN);
     }
     out->secret = secret;
     out->endpoint.authorization = grant_authorization(arena, id, secret);
@@ -133,7 +134,7 @@ static void open_grant(struct sasl_settings *settings, struct oauth_login *login
                                  "sasl.login.refresh.window.factor must be from 0.5 to 1");
     if (view_contains(sasl_setting(settings, "sasl.oauthbearer.jwt.retriever.class"),
                       "JwtBearer")) {
-        struct view grant = grant_encode(arena, VIEW(URN "grant-type:jwt-bearer"));
+        struct view grant = percent_encode(arena, VIEW(URN "grant-type:jwt-bearer"), GRANT_PLAIN);
         login->source.assertion = assertion_open(settings);
         login->source.endpoint.form =
             view_format(arena, "grant_type=%s%s&assertion=", view_string(grant), scope);

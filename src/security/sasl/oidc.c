@@ -6,6 +6,7 @@
 #include "security/sasl/grant.h"
 #include "security/sasl/oauth.h"
 #include "sys/clock.h"
+#include "text/percent.h"
 
 #define TICKET_MS       600000
 #define CLOCK_ERROR_MS  86400000 /* The largest error of this node's clock that is tolerated. */
@@ -112,8 +113,9 @@ static struct oidc_result request_tokens(const struct oidc_client *client,
     struct endpoint endpoint = endpoint_at(client, provider.url);
     endpoint.form = form;
     if (client->secret.size > 0 && !provider.needs_secret_in_form)
-        endpoint.authorization = grant_authorization(arena, grant_encode(arena, client->id),
-                                                     grant_encode(arena, client->secret));
+        endpoint.authorization =
+            grant_authorization(arena, percent_encode(arena, client->id, GRANT_PLAIN),
+                                percent_encode(arena, client->secret, GRANT_PLAIN));
     else
         endpoint.form = view_format(arena, "%s%s%s", view_string(form),
                                     grant_field(arena, "client_id", client->id),

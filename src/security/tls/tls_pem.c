@@ -4,6 +4,8 @@
 
 #include <openssl/pem.h>
 
+#include "text/text_file.h"
+
 struct block {
     struct view label;
     struct view body;
@@ -133,7 +135,8 @@ const char *tls_parse_pem(struct view bytes,
                           struct tls_store *out)
 {
     struct view skipped;
-    const char *problem = "no PEM block found; check the store type";
+    const char *problem =
+        text_file_is_utf16(bytes) ? TEXT_FILE_PROBLEM : "no PEM block found; check the store type";
     out->ordered = true;
     for (const uint8_t *previous = NULL; split(&bytes, "-BEGIN ", &skipped);) {
         struct block block;

@@ -12,6 +12,7 @@
 
 #include "sys/platform/platform.h"
 #include "sys/say.h"
+#include "text/text_file.h"
 
 #define TLS_CRL_BYTES_MAX (64L * 1024 * 1024)
 
@@ -42,6 +43,7 @@ static const char *parse_lists(BIO *file, STACK_OF(X509_CRL) * lists)
         /* The tag is also the digit 0, but a length of 128 bytes or more is no text. */
         bool der = BIO_read(file, start, 2) == 2 &&
                    start[0] == (V_ASN1_SEQUENCE | V_ASN1_CONSTRUCTED) && start[1] >= 0x80;
+        if (at == 0 && text_file_is_utf16(view_of(start, 2))) return TEXT_FILE_PROBLEM;
         (void)BIO_seek(file, at);
         X509_CRL *list =
             der ? d2i_X509_CRL_bio(file, NULL) : PEM_read_bio_X509_CRL(file, NULL, NULL, "");

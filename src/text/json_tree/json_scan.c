@@ -6,6 +6,8 @@
 #include <ctype.h>
 #include <stdlib.h>
 
+#include "base/hex.h"
+
 #define DEPTH_MAX 1000
 #define SPACE     " \t\r\n"
 
@@ -35,13 +37,7 @@ bool json_scan_next(struct json_scan *scan, char close, size_t index)
 /* The code unit of \uXXXX at `at`, or -1. */
 static long code_unit(const char *at)
 {
-    char digits[5] = "";
-    if (at[0] != '\\' || at[1] != 'u') return -1;
-    for (int i = 0; i < 4; i++) {
-        if (!isxdigit((uint8_t)at[2 + i])) return -1;
-        digits[i] = at[2 + i];
-    }
-    return strtol(digits, NULL, 16);
+    return at[0] == '\\' && at[1] == 'u' ? hex_number(at + 2, 4) : -1;
 }
 
 bool json_scan_escape(struct json_scan *scan, uint32_t *code)

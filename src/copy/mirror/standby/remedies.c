@@ -9,6 +9,7 @@
 #include "copy/mirror/standby/stored_options.h"
 #include "copy/mirror/standby/takeover.h"
 #include "core/acl/acl.h"
+#include "text/shell.h"
 #include "text/view_text.h"
 
 #define NAMED_MAX   10U /* Of each kind. */
@@ -26,18 +27,7 @@ PRINTF(2, 0) static const char *words_of(struct mirror *mirror, const char *form
 /* As one word of a shell. */
 static const char *quoted(struct mirror *mirror, struct view text)
 {
-    char *word = backup_get(&mirror->arena, 4 * (size_t)text.size + 3);
-    char *at = word + 1;
-    bool is_plain = text.size > 0;
-    for (uint32_t i = 0; i < text.size; i++) {
-        char c = (char)text.data[i];
-        is_plain &= view_is_letters(view_of(&c, 1)) || (c != 0 && strchr("0123456789_-.,:/=@", c));
-        if (c == '\'') at = (char *)memcpy(at, "'\\'", 3) + 3;
-        *at++ = c;
-    }
-    if (is_plain) return word + 1;
-    word[0] = *at = '\'';
-    return word;
+    return shell_quote(backup_get(&mirror->arena, SHELL_QUOTE_BYTES(text.size)), text);
 }
 
 /* Empty for the null view. */

@@ -70,9 +70,9 @@ static int offer_values(const struct lookup *l, const char *source, const char *
 static char *read_file(const struct lookup *l, const char *path)
 {
     struct view text;
-    int error = file_read_all(path, FILE_BYTES_MAX, l->arena, &text);
+    int error = file_read_text(path, FILE_BYTES_MAX, l->arena, &text);
     if (error == 0) return s3_format(l->arena, "%s", (const char *)text.data);
-    (void)object_fail(l->call, error, "could not read %s: %s", path, say_errno(error));
+    (void)object_fail(l->call, error, "could not read %s: %s", path, file_error(error));
     return NULL;
 }
 

@@ -10,6 +10,7 @@
 #include "io/posix/object/s3_text.h"
 #include "sys/file.h"
 #include "sys/say.h"
+#include "text/text_file.h"
 
 enum { FILE_BYTES_MAX = 64 * 1024 * 1024 };
 
@@ -128,7 +129,7 @@ static void parse_property(struct parser *p, char *rest, size_t indent)
 
 static char *without_comment(char *line)
 {
-    if (strncmp(line, "\xef\xbb\xbf", 3) == 0) line += 3;
+    line += strlen(line) - text_file_without_mark(view_of_string(line)).size; /* Of joined files. */
     for (char *c = line; *c != '\0'; c++)
         if ((*c == '#' || *c == ';') && (c == line || isspace((uint8_t)c[-1]))) *c = '\0';
     return line;
@@ -175,9 +176,9 @@ static const char *read_file(struct parser *p)
     struct view text;
     const char *problem = NULL;
     arena_init(&scratch, p->profile->arena->mem, 0);
-    int error = file_read_all(p->path, FILE_BYTES_MAX, &scratch, &text);
-    if (error == 0 && strlen((const char *)text.data) < text.size)
-        problem = "it has NUL bytes; save it as UTF-8, not UTF-16";
+    int error = file_read_text(p->path, FILE_BYTES_MAX, &scratch, &text);
+    if (error == -EILSEQ)
+        problem = file_error(error);
     else if (error == 0)
         parse(p, s3_format(&scratch, "%s", (const char *)text.data));
     else if (error != -ENOENT && error != -ENOTDIR)

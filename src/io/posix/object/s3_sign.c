@@ -7,23 +7,18 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/hex.h"
 #include "io/posix/object/s3_text.h"
 
 #define SHA256_BYTES 32u
 #define HEX_BYTES    (2 * SHA256_BYTES + 1)
 #define MD5_BYTES    16
 
-static void to_hex(const uint8_t digest[SHA256_BYTES], char hex[HEX_BYTES])
-{
-    for (size_t i = 0; i < SHA256_BYTES; i++)
-        (void)snprintf(hex + 2 * i, 3, "%02x", digest[i]);
-}
-
 static bool sha256_hex(const void *bytes, size_t size, char hex[HEX_BYTES])
 {
     uint8_t digest[SHA256_BYTES];
     if (!EVP_Digest(bytes, size, digest, NULL, EVP_sha256(), NULL)) return false;
-    to_hex(digest, hex);
+    *hex_put(hex, digest, SHA256_BYTES) = '\0';
     return true;
 }
 
@@ -56,7 +51,7 @@ static bool hmac_chain(const char *first_key,
             return false;
         memcpy(key, next, sizeof(key));
     }
-    to_hex(key, hex);
+    *hex_put(hex, key, SHA256_BYTES) = '\0';
     return true;
 }
 

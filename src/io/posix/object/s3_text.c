@@ -9,6 +9,7 @@
 
 #include "io/posix/object/s3_library.h"
 #include "sys/date_text.h"
+#include "text/percent.h"
 
 #define XML_DEPTH_MAX  16u
 #define XML_TEXT_BYTES 16384u /* Session tokens are the longest values. */
@@ -29,31 +30,17 @@ char *s3_format(struct arena *arena, const char *format, ...)
     return text;
 }
 
-char *s3_url_encode(struct arena *arena, const char *text, const char *keep)
+const char *s3_url_encode(struct arena *arena, const char *text, const char *keep)
 {
-    char *encoded = arena_get(arena, 3 * strlen(text) + 1), *at = encoded;
-    if (encoded == NULL) return nothing;
-    for (const uint8_t *c = (const uint8_t *)text; *c != '\0'; c++) {
-        if ((*c < 0x80 && isalnum(*c)) || strchr("-._~", *c) != NULL || strchr(keep, *c) != NULL)
-            *at++ = (char)*c;
-        else
-            at += snprintf(at, 4, "%%%02X", *c);
-    }
-    return encoded;
+    keep = s3_format(arena, "-._~%s", keep);
+    return (const char *)percent_encode(arena, view_of_string(text), keep).data;
 }
 
 void s3_url_decode(char *text)
 {
-    char *to = text;
-    for (const char *c = text; *c != '\0'; c++) {
-        if (*c == '%' && isxdigit((uint8_t)c[1]) && isxdigit((uint8_t)c[2])) {
-            *to++ = (char)strtol((char[]){c[1], c[2], '\0'}, NULL, 16);
-            c += 2;
-        } else {
-            *to++ = *c == '+' ? ' ' : *c;
-        }
-    }
-    *to = '\0';
+    for (char *plus = text; (plus = strchr(plus, '+')) != NULL;)
+        *plus = ' ';
+    text[percent_decode_to(text, view_of_string(text)).size] = '\0';
 }
 
 int64_t s3_parse_time(const char *text)

@@ -8,7 +8,7 @@
 char *s3_format(struct arena *arena, const char *format, ...) PRINTF(2, 3);
 
 /* Percent-encodes all but letters, digits, "-._~" and the characters of `keep`. */
-char *s3_url_encode(struct arena *arena, const char *text, const char *keep);
+const char *s3_url_encode(struct arena *arena, const char *text, const char *keep);
 
 /* In place; '+' is a space. */
 void s3_url_decode(char *text);
