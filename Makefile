@@ -229,12 +229,12 @@ $(B)/%.o: %.cc | $(GEN_STAMP)
 
 # A folder is newer than the table when a file was added or removed.
 CONSOLE_FILES = $(filter-out %.md,$(wildcard web/console/*.* web/console/vendor/*))
-$(B)/console_files.inc: $(CONSOLE_FILES) web/console web/console/vendor
+$(B)/gen/console_files.inc: $(CONSOLE_FILES) web/console web/console/vendor
 	@mkdir -p $(@D)
 	$(call step,GEN)for file in $(CONSOLE_FILES); do \
 		printf '{"%s", %d, (const uint8_t[]){\n#embed "%s"\n}},\n' $${file#web} $$(wc -c < $$file) $$file; done > $@.new
 	@mv $@.new $@
-$(B)/src/console/web/web_file.o: $(B)/console_files.inc
+$(B)/src/console/web/web_file.o: $(B)/gen/console_files.inc
 $(B)/src/serde/protobuf_shared.o: $(B)/src/serde/protobuf_adapter.so
 # Debian's ccache does not know #embed, and would miss a change of the file.
 $(addprefix $(B)/src/,console/web/web_file.o serde/protobuf_shared.o text/page_assets.o): private export CCACHE_DISABLE = 1

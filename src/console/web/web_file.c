@@ -9,7 +9,7 @@ static const struct {
     size_t size_bytes;
     const uint8_t *bytes;
 } files[] = {
-#include "console_files.inc" /* The Makefile writes a row for each file. */
+#include "gen/console_files.inc" /* The Makefile writes a row for each file. */
 };
 
 static void put_error_names(struct out *out)
