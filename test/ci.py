@@ -4,12 +4,12 @@ import subprocess
 from pathlib import Path
 
 import importers
+from newest_release import RELEASE
 from scheduler import Job
 from selection import ROOT, find_suites, with_builds
 from sources import Table
 
-NEWEST_RELEASE = "bfcd1176"
-RELEASES = "test/project/releases/run-soak"  # The only soak that CI runs.
+UPGRADES = "test/project/releases/run-soak"  # The only soak that CI runs.
 LINTERS = ("test/project/tidy/run-test", "test/project/lint/run-test")
 # Machines with fewer than four CPUs run one shard, which takes other paths. Each of these is repeated if the change selects it.
 ONE_SHARD = ["cli/commands", "cluster/replication", "cluster/tiering", "node/configs", "node/lifecycle", "node/produce", "node/quotas",
@@ -86,7 +86,7 @@ def all_suites() -> list[Job]:
               *variant(posix, f"DOHLE={ROOT}/build/posix/dohle", prefix="posix/", after=("prepare/programs",))]
     for job in reruns:
         job.quick = job.always = False
-    return [*find_suites("test", [], sanitized=True), *reruns, *find_suites("interop", []), *variant(find_suites("soak", [RELEASES]), "DOHLE_SEED=1")]
+    return [*find_suites("test", [], sanitized=True), *reruns, *find_suites("interop", []), *variant(find_suites("soak", [UPGRADES]), "DOHLE_SEED=1")]
 
 
 class Plan:
@@ -102,7 +102,7 @@ class Plan:
         suites = [job for job in candidates if everything or job.quick or job.always or self.is_selected(job)]
         self.left_out = len(candidates) - len(suites)
         # New code is linted even without a base.
-        if lint_base := self.base or next(filter(exists, [NEWEST_RELEASE]), None):
+        if lint_base := self.base or next(filter(exists, [RELEASE]), None):
             variant([job for job in suites if job.name in LINTERS], f"DOHLE_LINT_BASE={lint_base}")
         previous: dict[str, str] = {}
         for job in suites:

@@ -58,7 +58,7 @@ def test_without_a_base_the_fixed_part_runs():
     assert set(names(selection.find_jobs("test", []))) - queue == {"build/unit-tests"}
     assert {"test/node/buggy_client/run-test", "test/node/races/run-interop", "test/ecosystem/clients/run-interop",
             "test/cluster/faults/run-interop", "test/sim/run-test", "test/storage/upgrade/run-test"} <= queue
-    assert not {SITE, ci.RELEASES, "src/log/log_crash_test", "one-shard/test/node/quotas/run-test", "posix/test/cli/input/run-test"} & queue
+    assert not {SITE, ci.UPGRADES, "src/log/log_crash_test", "one-shard/test/node/quotas/run-test", "posix/test/cli/input/run-test"} & queue
     assert "no base commit" in plan.summary()
 
 
@@ -66,7 +66,7 @@ def test_with_all_every_suite_runs_once():
     plan = ci.Plan(everything=True)
     queue = names(plan.jobs)
     assert len(queue) == len(set(queue)) and plan.summary() == "No suite was left out."
-    assert {*selection.suites_of("test"), *selection.suites_of("interop"), ci.RELEASES,
+    assert {*selection.suites_of("test"), *selection.suites_of("interop"), ci.UPGRADES,
             "one-shard/test/node/produce/run-test", "posix/test/project/lifetime/run-interop"} <= set(queue)
 
 
@@ -113,8 +113,8 @@ def test_a_change_that_no_slow_suite_covers_adds_none(path):
 
 @pytest.mark.parametrize(("path", "added", "not_added"), [
     ("src/log/partition/new.c", "src/log/log_crash_test", "test/node/groups/run-test"),
-    ("src/log/partition/loss/new.c", "test/storage/log/run-test", ci.RELEASES),
-    ("src/log/format/new.c", ci.RELEASES, "test/cli/mirror/run-test"),
+    ("src/log/partition/loss/new.c", "test/storage/log/run-test", ci.UPGRADES),
+    ("src/log/format/new.c", ci.UPGRADES, "test/cli/mirror/run-test"),
     ("src/core/classic_group/new.c", "test/node/groups/run-interop", "src/log/log_crash_test"),
     ("src/core/quota/new.c", "one-shard/test/node/quotas/run-test", "one-shard/test/node/registry/run-test"),
     ("src/copy/mirror/standby/new.c", "test/cli/mirror_sequences/run-test", "test/cluster/console/run-interop"),
@@ -148,7 +148,7 @@ def test_new_code_is_linted_with_and_without_a_base(monkeypatch):
         [job] = [job for job in ci.Plan().jobs if job.name == "test/project/tidy/run-test"]
         return job.command
     release, passed = commit("a"), commit("b")
-    monkeypatch.setattr(ci, "NEWEST_RELEASE", release)
+    monkeypatch.setattr(ci, "RELEASE", release)
     assert f"DOHLE_LINT_BASE={release}" in command()
     ci.Plan().record_pass()
     assert f"DOHLE_LINT_BASE={passed}" in command()

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from dohle import ROOT, Skip, build_lock
+from newest_release import RELEASE
 
-RELEASE = "bfcd1176"  # 0.7.0
 CACHE = ROOT / "build/releases"
 
 
