@@ -21,7 +21,7 @@ from namespaces import CLIENTS, Namespaces
 from nodes import JVM, Cluster
 
 HERE, BUILD = Path(__file__).parent, ROOT / "build/test-outages"
-LIBRDKAFKA = ("2.0.2", "2.16.2")
+LIBRDKAFKA = ("2.0.2", "2.17.0")
 PLACES, ACKS = ("elsewhere", "cut-off"), ("1", "all")
 ASSIGNMENT = [[1, 2, 3], [2, 3, 1], [3, 1, 2]]
 FOR_GOOD_S = 75  # Longer than every client's timeout.

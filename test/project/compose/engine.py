@@ -14,7 +14,7 @@ from nodes import wait_for
 
 PREFIX = ROOT / "build/docker"
 DEBIAN = ("docker.io", "containerd", "runc", "tini", "iptables", "libip4tc2", "libip6tc2", "libxtables12", "libnetfilter-conntrack3", "libnfnetlink0")
-COMPOSE, TESTCONTAINERS = "docker-compose=2.29", "testcontainers==4.15.0"
+COMPOSE, TESTCONTAINERS = "docker-compose=2.29", "testcontainers==4.16.0"
 BASE = "debian:bookworm-slim"
 
 
