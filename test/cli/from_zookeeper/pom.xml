@@ -1,5 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- A release of Apache Kafka that uses ZooKeeper. The ZooKeeper client of the oldest ones cannot connect on Java 14 and later. -->
+<!-- A release of Apache Kafka that uses ZooKeeper. The ZooKeeper client of the oldest ones cannot connect on Java 14 and later.
+     The libraries are old too, because the test starts from an old cluster. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>dohle.test</groupId>

@@ -6,11 +6,12 @@
   <artifactId>flink</artifactId>
   <version>1</version>
   <properties>
-    <flink>2.2.0</flink>
+    <!-- The newest Flink that the connector is built for. -->
+    <flink>2.3.1</flink>
   </properties>
   <dependencies>
     <dependency><groupId>org.apache.flink</groupId><artifactId>flink-clients</artifactId><version>${flink}</version></dependency>
     <dependency><groupId>org.apache.flink</groupId><artifactId>flink-connector-base</artifactId><version>${flink}</version></dependency>
-    <dependency><groupId>org.apache.flink</groupId><artifactId>flink-connector-kafka</artifactId><version>5.0.0-2.2</version></dependency>
+    <dependency><groupId>org.apache.flink</groupId><artifactId>flink-connector-kafka</artifactId><version>5.1.0-2.3</version></dependency>
   </dependencies>
 </project>

@@ -6,7 +6,7 @@
   <artifactId>http-bridge</artifactId>
   <version>1</version>
   <properties>
-    <camel>4.22.3</camel>
+    <camel>4.24.0</camel>
   </properties>
   <dependencies>
     <dependency><groupId>org.apache.camel</groupId><artifactId>camel-main</artifactId><version>${camel}</version></dependency>

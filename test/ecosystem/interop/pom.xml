@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Apache Kafka as the tests run it: broker, tools, clients. -->
+<!-- Apache Kafka as the tests run it: broker, tools, clients. Its version is pinned, because the tests compare Dohle with it. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>dohle.test</groupId>
@@ -12,16 +12,19 @@
   <dependencies>
     <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka_2.13</artifactId><version>${kafka}</version></dependency>
     <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-tools</artifactId><version>${kafka}</version></dependency>
-    <!-- Connect's file source and sink; Maven has none of 4.4, so they run in the worker of 4.4 without what they would bring. -->
-    <dependency>
-      <groupId>org.apache.kafka</groupId><artifactId>connect-file</artifactId><version>4.3.1</version>
-      <exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions>
-    </dependency>
     <dependency><groupId>org.apache.logging.log4j</groupId><artifactId>log4j-slf4j-impl</artifactId><version>${log4j}</version></dependency>
     <dependency><groupId>org.apache.logging.log4j</groupId><artifactId>log4j-core</artifactId><version>${log4j}</version></dependency>
   </dependencies>
   <profiles>
-    <!-- The metadata shell; Maven has none of 4.4. -->
+    <!-- Connect's file source and sink. The releases that -Dkafka selects do not need them. -->
+    <profile>
+      <id>reference</id>
+      <activation><property><name>!kafka</name></property></activation>
+      <dependencies>
+        <dependency><groupId>org.apache.kafka</groupId><artifactId>connect-file</artifactId><version>${kafka}</version></dependency>
+      </dependencies>
+    </profile>
+    <!-- The metadata shell. -->
     <profile>
       <id>shell</id>
       <dependencies>

@@ -9,6 +9,7 @@
   <properties>
     <kafka.new>4.4.0</kafka.new>
     <kafka.old>3.9.2</kafka.old>
+    <!-- The version that Kafka's jars depend on. -->
     <slf4j>1.7.36</slf4j>
   </properties>
   <build>
@@ -16,7 +17,7 @@
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-dependency-plugin</artifactId>
-        <version>2.8</version>
+        <version>3.11.0</version>
         <executions>
           <execution>
             <phase>generate-resources</phase>
