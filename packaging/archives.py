@@ -158,11 +158,11 @@ def npm(version: str, out: Path, bundles: list[Path], names: Names) -> Iterator[
 def compile_java(pom: Path, *tool: str) -> Files:
     """The output of javac or javadoc."""
     if not shutil.which("mvn") or not shutil.which(tool[0]):
-        sys.exit("package: the Maven package needs a JDK and Maven; run apt-get install default-jdk-headless maven")
+        sys.exit("package: the Maven package needs JDK 25 and Maven 3.10 on the PATH")
     with tempfile.TemporaryDirectory() as work:
         subprocess.run(["mvn", "-q", "-B", "-f", pom, "dependency:copy-dependencies", f"-DoutputDirectory={work}/jars"],
                        check=True, stdout=sys.stderr)
-        subprocess.run([*tool, "--release", "11", "-cp", ":".join(map(str, Path(work, "jars").iterdir())), "-d", f"{work}/output",
+        subprocess.run([*tool, "--release", "25", "-cp", ":".join(map(str, Path(work, "jars").iterdir())), "-d", f"{work}/output",
                         *sorted(HERE.glob("java/src/**/*.java"))], check=True)
         return read(Path(work, "output"), "")
 

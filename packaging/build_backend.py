@@ -3,8 +3,6 @@ That starts no servers during an installation.
 
 `--config-settings binary=FILE` packages an existing dohle-portable instead of compiling.
 """
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

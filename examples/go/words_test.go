@@ -17,7 +17,7 @@ func TestProducerRetriesUntilTheLeaderAccepts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	from := map[string]map[int32]kgo.Offset{"words": {2: kgo.NewOffset().AtStart()}}
 	client, err := kgo.NewClient(kgo.SeedBrokers(server.Brokers()...), kgo.MetadataMinAge(100*time.Millisecond),

@@ -1,6 +1,9 @@
 package dohle
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"maps"
+)
 
 // Rule is a fault rule.
 type Rule struct {
@@ -102,9 +105,7 @@ func (d *Dohle) Requests(api string, matchers Keys) ([]Request, error) {
 	if api != "" {
 		keys["api"] = api
 	}
-	for key, value := range matchers {
-		keys[key] = value
-	}
+	maps.Copy(keys, matchers)
 	var reply struct{ Requests []Request }
 	err := d.Command(&reply, "requests", keys)
 	return reply.Requests, err

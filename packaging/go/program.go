@@ -3,7 +3,6 @@ package dohle
 import (
 	"archive/zip"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,10 +21,7 @@ type bundle struct {
 // bundles has the programs for this system and CPU, by "glibc", "musl" or "macos". The files native_*.go of the packaged module add them.
 var bundles = map[string]bundle{}
 
-var bundled struct {
-	sync.Mutex
-	program string
-}
+var bundledProgram = sync.OnceValues(chooseBundled)
 
 func findProgram() (string, error) {
 	if program := os.Getenv("DOHLE"); program != "" {
@@ -39,14 +35,7 @@ func findProgram() (string, error) {
 		return "", fmt.Errorf("%w, and this package has no program for %s on %s; build the package as docs/testing.md describes, or set DOHLE to the program's path",
 			err, runtime.GOOS, runtime.GOARCH)
 	}
-	bundled.Lock()
-	defer bundled.Unlock()
-	if bundled.program == "" {
-		if bundled.program, err = chooseBundled(); err != nil {
-			return "", err
-		}
-	}
-	return bundled.program, nil
+	return bundledProgram()
 }
 
 // chooseBundled prefers the program for glibc. The one for musl is static, and runs on every Linux.
@@ -109,29 +98,8 @@ func (b bundle) unpack(directory string) error {
 	if err != nil {
 		return err
 	}
-	for _, file := range archive.File {
-		if err := unpackFile(file, filepath.Join(directory, file.Name)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func unpackFile(file *zip.File, path string) error {
-	reader, err := file.Open()
-	if err != nil {
-		return err
-	}
-	defer reader.Close()
-	data, err := io.ReadAll(reader)
-	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return err
-	}
-	// A child that a parallel test forks now would inherit the open file, and Linux would refuse to run it.
+	// A child that a parallel test forks now would inherit the open program, and Linux would refuse to run it.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
-	return os.WriteFile(path, data, file.Mode())
+	return os.CopyFS(directory, archive)
 }

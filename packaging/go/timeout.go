@@ -14,7 +14,7 @@ var loaded = time.Now()
 // The flags may not have been parsed yet.
 func deadlineOfRun() (deadline time.Time, ok bool) {
 	for _, word := range os.Args[1:] {
-		if text := strings.TrimPrefix(word, "-test.timeout="); text != word {
+		if text, found := strings.CutPrefix(word, "-test.timeout="); found {
 			timeout, err := time.ParseDuration(text)
 			deadline, ok = loaded.Add(timeout), err == nil && timeout > 0
 		}
@@ -32,10 +32,7 @@ func deadlineOfTest(t testing.TB) (deadline time.Time, ok bool) {
 
 // showLogBefore prints the log shortly before the deadline, since a timeout ends the process without any cleanup.
 func (d *Dohle) showLogBefore(deadline time.Time) {
-	margin := deadline.Sub(loaded) / 10
-	if margin > time.Second {
-		margin = time.Second
-	}
+	margin := min(deadline.Sub(loaded)/10, time.Second)
 	d.alarm = time.AfterFunc(time.Until(deadline)-margin, func() {
 		fmt.Fprintf(os.Stderr, "The tests are about to time out. Dohle log:\n%s\n", d.Log())
 	})

@@ -4,7 +4,7 @@
   <groupId>dohle</groupId>
   <artifactId>dohle-junit</artifactId>
   <version>${revision}</version>
-  <name>Dohle for JUnit 5</name>
+  <name>Dohle for JUnit</name>
   <description>A Kafka server for tests, with faults on demand</description>
   <licenses>
     <license>
@@ -21,7 +21,7 @@
     <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter-api</artifactId>
-      <version>5.11.4</version>
+      <version>6.1.3</version>
       <scope>provided</scope>
     </dependency>
   </dependencies>

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// The `dohle` command. Node.js cannot exec, so this forwards signals and the exit status.
+// The `dohle` command. It forwards signals and the exit status, because after process.execve it could not explain that glibc is too old.
 "use strict";
 const { spawn } = require("node:child_process");
 const { once } = require("node:events");

@@ -86,6 +86,12 @@ def share_download_settings(tree: Path) -> None:
     (tree / "etc/pip.conf").write_text("[global]\ncert = /etc/host-ca.crt\n" + "".join(f"{key} = {ast.literal_eval(pip[key])}\n" for key in pip))
 
 
+def share_python(tree: Path) -> None:
+    """Makes this Python the `python3` of login shells in `tree`, because Debian's is too old for the Python package."""
+    shutil.copytree(sys.base_prefix, tree / "opt/python", symlinks=True, ignore=shutil.ignore_patterns("site-packages"))
+    (tree / "usr/local/bin/python3").symlink_to("/opt/python/bin/python3")
+
+
 def login(tree: Path, user: str, script: str, *, online: bool) -> list[str]:
     """The command that runs `script` in a login shell of `user`. Its mounts and processes are private, and end with it.
 

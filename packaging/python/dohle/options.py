@@ -1,6 +1,4 @@
 """The types of keyword arguments. docs/faults.md describes each key; `from_` is the protocol's `from`."""
-from __future__ import annotations
-
 from typing import Literal, TypedDict
 
 

@@ -1,6 +1,4 @@
 """Finds the bundled program, and runs it as the `dohle` command."""
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -1,6 +1,4 @@
 """The fixture `dohle`, its marker, and the server's log in the report of a failed test."""
-from __future__ import annotations
-
 import sys
 import threading
 from collections.abc import Generator, Iterator
@@ -37,7 +35,7 @@ def _logs(item: pytest.Item) -> list[tuple[str, str]]:
 
 
 @pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any]:
     report = (yield).get_result()
     if report.failed:
         report.sections.extend(_logs(item))

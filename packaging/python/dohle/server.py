@@ -1,6 +1,4 @@
 """Runs `dohle start --test` and speaks its control protocol (docs/faults.md)."""
-from __future__ import annotations
-
 import contextlib
 import json
 import os
@@ -8,14 +6,10 @@ import subprocess
 import tempfile
 import threading
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any, Unpack
 
+from .options import Fault, Matchers, Security
 from .program import DohleError, bundled_program
-
-if TYPE_CHECKING:
-    from typing_extensions import Unpack  # noqa: UP035 (Python 3.9)
-
-    from .options import Fault, Matchers, Security
 
 EXIT_SECONDS = 30
 running: set[Dohle] = set()  # Keeps the garbage collector from closing their pipes, which ends them.

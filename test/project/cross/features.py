@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Uses each feature of a static or macOS program once: DOHLE=PROGRAM features.py.
 
-It needs only Python 3.9 and the program, so that it also runs on macOS. test/lib is for Linux.
+It needs only Python and the program, so that it also runs on macOS. test/lib is for Linux.
 """
 import json
 import os
@@ -42,7 +42,7 @@ def codecs():
     """The topic's codec differs from the producer's, so the server decompresses and compresses."""
     names = ["gzip", "snappy", "lz4", "zstd"]
     with Dohle() as server:
-        for sent, stored in zip(names, names[1:] + names[:1]):  # noqa: B905 (strict needs Python 3.10)
+        for sent, stored in zip(names, names[1:] + names[:1], strict=True):
             run("topic", "create", stored, "--config", f"compression.type={stored}", "-b", server.bootstrap)
             round_trip(stored, "jackdaw " * 1000 + "\n", "-b", server.bootstrap, writing=["-z", sent])
 

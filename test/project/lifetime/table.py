@@ -46,7 +46,7 @@ def node(work: Path) -> Runner:
 def go(work: Path) -> Runner:
     need("go")
     shutil.copy(HERE / "go/cases_test.go", work)
-    (work / "go.mod").write_text(f"module example.test/cases\n\ngo 1.19\n\nrequire dohle v0.0.0\n\nreplace dohle => {ROOT}/packaging/go\n")
+    (work / "go.mod").write_text(f"module example.test/cases\n\ngo 1.27\n\nrequire dohle v0.0.0\n\nreplace dohle => {ROOT}/packaging/go\n")
     run("go", "test", "-vet=off", "-c", cwd=work)
     return lambda test, timeout: [work / "cases.test", "-test.parallel=2", f"-test.run=Test{test.title()}", *[f"-test.timeout={TIMEOUT_S}s"] * timeout]
 
@@ -55,7 +55,7 @@ def java(work: Path) -> Runner:
     libs = ROOT / "build/lifetime-libs"
     if missing := kafka.jars(HERE / "java/pom.xml", libs):
         raise Skip(missing)
-    run("javac", "--release", "11", "-cp", f"{libs}/*", "-d", work, HERE / "java/Cases.java", *ROOT.glob("packaging/java/src/**/*.java"))
+    run("javac", "--release", "25", "-cp", f"{libs}/*", "-d", work, HERE / "java/Cases.java", *ROOT.glob("packaging/java/src/**/*.java"))
     (work / "META-INF/services").mkdir(parents=True)
     (work / "META-INF/services/org.junit.platform.launcher.TestExecutionListener").write_text("Cases$Listener\n")
 

@@ -26,7 +26,7 @@ def create(tree: Path, release: str) -> None:
     debian_root.share_download_settings(tree)
     debian_root.chroot(tree, "useradd", "--create-home", "--shell", "/bin/bash", USER)
     debian_root.chroot(tree, "apt-get", "update", "-q")
-    apt_install(tree, "--no-install-recommends", "python3-venv")
+    debian_root.share_python(tree)
     shutil.copytree(ROOT / "examples/schemas", tree / "home" / USER / "examples/schemas")
 
 

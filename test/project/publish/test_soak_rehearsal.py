@@ -112,7 +112,8 @@ def line(out, start):
 def root(out):
     registries.need("go")
     with Root("user") as clean:
-        clean.shell("useradd --create-home --shell /bin/bash user\napt-get update -q\napt-get install -y -q --no-install-recommends python3-venv git libatomic1")
+        clean.shell("useradd --create-home --shell /bin/bash user\napt-get update -q\napt-get install -y -q --no-install-recommends git libatomic1")
+        debian_root.share_python(clean.tree)
         clean.add("node", "java", "mvn", "go")
         shutil.copytree(ROOT / "examples", clean.tree / "home/user/examples", ignore=shutil.ignore_patterns("target", "node_modules"))
         for folder in ("maven", "go"):

@@ -73,8 +73,8 @@ public class Dohle implements AutoCloseable {
     public JsonObject command(String name, Object... words) {
         StringBuilder line = new StringBuilder(name);
         for (Object word : words) {
-            if (word instanceof Map) {
-                ((Map<?, ?>) word).forEach((key, value) -> line.append(' ').append(key).append('=').append(quote(value)));
+            if (word instanceof Map<?, ?> keys) {
+                keys.forEach((key, value) -> line.append(' ').append(key).append('=').append(quote(value)));
             } else {
                 line.append(' ').append(quote(word));
             }

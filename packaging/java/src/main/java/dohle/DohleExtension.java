@@ -16,7 +16,7 @@ import org.junit.jupiter.api.extension.BeforeEachCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
 
 /**
- * A server for JUnit 5 tests:
+ * A server for JUnit tests:
  *
  * <pre>{@code @RegisterExtension final DohleExtension dohle = new DohleExtension(new Options().topic("words", 3));}</pre>
  *
@@ -71,7 +71,7 @@ public final class DohleExtension extends Dohle implements BeforeAllCallback, Be
     @Override
     public synchronized void afterEach(ExtensionContext context) {
         boolean wasRunning = runningTests.remove(context.getUniqueId());
-        context.getExecutionException().filter(failure -> isStarted()).ifPresent(failure -> failure.addSuppressed(new ServerLog(log())));
+        context.getExecutionException().filter(_ -> isStarted()).ifPresent(failure -> failure.addSuppressed(new ServerLog(log())));
         if (lifetime != Lifetime.TEST && wasRunning && runningTests.isEmpty() && isStarted()) reset();
     }
 
@@ -110,7 +110,7 @@ public final class DohleExtension extends Dohle implements BeforeAllCallback, Be
     /** JUnit closes its store after all other extensions, so that their clients stop before the server does. */
     private void use(ExtensionContext context) {
         IDLE.remove(this);
-        context.getStore(ExtensionContext.Namespace.GLOBAL).getOrComputeIfAbsent(this, key -> {
+        context.getStore(ExtensionContext.Namespace.GLOBAL).computeIfAbsent(this, _ -> {
             users++;
             return new User();
         });
@@ -133,8 +133,8 @@ public final class DohleExtension extends Dohle implements BeforeAllCallback, Be
         return arguments;
     }
 
-    /** A class or a test. JUnit closes a CloseableResource up to 5.12, and an AutoCloseable from 5.13 on. */
-    private final class User implements ExtensionContext.Store.CloseableResource, AutoCloseable {
+    /** A class or a test. */
+    private final class User implements AutoCloseable {
         @Override
         public void close() {
             release();

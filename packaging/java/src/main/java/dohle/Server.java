@@ -4,12 +4,10 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
-import java.io.BufferedReader;
 import java.io.ByteArrayOutputStream;
 import java.io.FileInputStream;
 import java.io.IOException;
 import java.io.InputStream;
-import java.io.InputStreamReader;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
@@ -21,7 +19,6 @@ final class Server {
 
     final JsonObject ready;
     private final Process process;
-    private final BufferedReader replies;
     private final InputStream logFile;
     private final ByteArrayOutputStream log = new ByteArrayOutputStream();
     private volatile boolean closed;
@@ -38,7 +35,6 @@ final class Server {
         } finally {
             Files.delete(path);
         }
-        replies = new BufferedReader(new InputStreamReader(process.getInputStream(), UTF_8));
         try {
             ready = read("dohle did not start");
         } catch (IOException | RuntimeException e) {
@@ -77,7 +73,7 @@ final class Server {
     }
 
     private JsonObject read(String failure) throws IOException {
-        String line = replies.readLine();
+        String line = process.inputReader(UTF_8).readLine();
         if (line == null) throw new DohleException(failure + ". Its log:\n" + log());
         return JsonParser.parseString(line).getAsJsonObject();
     }
