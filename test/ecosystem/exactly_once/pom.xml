@@ -6,8 +6,8 @@
   <artifactId>flink</artifactId>
   <version>1</version>
   <properties>
-    <!-- The newest Flink that the connector is built for. -->
-    <flink>2.3.1</flink>
+    <!-- The connector is built for Flink 2.3, and Maven has no flink-connector-base 2.3.1. -->
+    <flink>2.3.0</flink>
   </properties>
   <dependencies>
     <dependency><groupId>org.apache.flink</groupId><artifactId>flink-clients</artifactId><version>${flink}</version></dependency>
