@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
 <!-- Apache Kafka's integration tests, and what they and the shim need.
-     The libraries stay at the versions that these compiled tests work with, such as JUnit 5. -->
+     The tests are compiled against JUnit 5 and the old ApacheDS, so those stay. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>dohle.test</groupId>

@@ -6,7 +6,8 @@
   <artifactId>http-bridge</artifactId>
   <version>1</version>
   <properties>
-    <camel>4.24.0</camel>
+    <!-- Maven has no camel-kafka-common 4.24.0, which the newest release needs. -->
+    <camel>4.22.3</camel>
   </properties>
   <dependencies>
     <dependency><groupId>org.apache.camel</groupId><artifactId>camel-main</artifactId><version>${camel}</version></dependency>

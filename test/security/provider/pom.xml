@@ -7,7 +7,8 @@
     <dependency>
       <groupId>org.keycloak</groupId>
       <artifactId>keycloak-quarkus-dist</artifactId>
-      <version>26.8.4</version>
+      <!-- Maven has no tar.gz of 26.8.4, the newest release. -->
+      <version>26.0.7</version>
       <type>tar.gz</type>
       <exclusions>
         <exclusion>
