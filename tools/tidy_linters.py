@@ -4,7 +4,7 @@
     tools/tidy_linters.py [FILE...]     default: all scripts, no C
     tools/tidy_linters.py --unchanged   the files that `tools/tidy --lint-changed` leaves out
 
-Files listed in tools/tidy-legacy are exempt from those. Every C file must also be formatted, and every header must compile alone.
+C files must also be formatted. Files listed in tools/tidy-legacy are exempt from all that, but every header must compile alone.
 `./dev tidy` installs the linters and runs them on everything.
 """
 import itertools
