@@ -36,6 +36,6 @@ OBJECTS := $(PROGRAM_SOURCES:%.c=$(B)/%.o) $(SHIMS:%.cc=$(B)/%.o) $(ADAPTER_SOUR
 $(OBJECTS): $(O)/headers
 $(ADAPTER_SOURCES:%.cc=$(B)/%.o): private CXXFLAGS += -fexceptions -frtti -DNDEBUG -Wno-unused-parameter
 
-# Zig compiles the C and C++ libraries when it first links for a target; -Os is for those.
+# Zig compiles the C and C++ libraries when it first links for a target. -O2 is for those: with -Os, its memcpy copies single bytes.
 $(O)/dohle: $(OBJECTS) $(wildcard $(O)/lib/*.a)
-	$(call step,LINK)$(O)/bin/c++ -Os -s $(LINK) $(OBJECTS) $(filter %.a,$^) -o $@
+	$(call step,LINK)$(O)/bin/c++ -O2 -s $(LINK) $(OBJECTS) $(filter %.a,$^) -o $@
