@@ -45,13 +45,18 @@ ifneq ($(MAKECMDGOALS),clean)
 $(if $(shell tools/check-compiler "$(CC)" "$(HOSTCC)" || echo old),$(error Dohle cannot be built with this compiler))
 endif
 MACROS  := $(shell $(CC) -dM -E -x c - < /dev/null)
+CLANG   := $(filter __clang__,$(MACROS))
 CSTD     = -std=gnu23
 CXXSTD   = -std=c++23
 # Without this flag, gcc's initializers leave padding and the rest of a union unset. clang's set them.
-ZEROING := $(if $(filter __clang__,$(MACROS)),,-fzero-init-padding-bits=all)
+ZEROING := $(if $(CLANG),,-fzero-init-padding-bits=all)
 # What the compiler can see, it must not pass over. Unused parameters are normal for callbacks.
 WARN     = -Wall -Wextra -Wno-unused-parameter -Wshadow -Wstrict-prototypes -Wmissing-prototypes \
            -Wpointer-arith -Wcast-qual -Wundef -Wvla -Wimplicit-fallthrough
+ifneq ($(CLANG),)
+# The sources rely on omitted fields being zero.
+WARN    += -Wno-missing-field-initializers
+endif
 ifdef STRICT
 WARN    += -Werror
 endif
@@ -148,7 +153,7 @@ endif
 SECTIONS = -ffunction-sections -fdata-sections
 CFLAGS  += -pipe $(CSTD) $(ZEROING) $(WARN) $(OPT) $(SECTIONS) $(SANFLAGS)
 # Nothing is thrown and nothing asks for a type at run time.
-CXXFLAGS += $(CXXSTD) -Wall -Wextra $(if $(STRICT),-Werror) $(OPT) $(SECTIONS) $(SANFLAGS) -fno-exceptions -fno-rtti
+CXXFLAGS += $(CXXSTD) -Wall -Wextra $(strip $(if $(CLANG),-Wno-missing-field-initializers) $(if $(STRICT),-Werror)) $(OPT) $(SECTIONS) $(SANFLAGS) -fno-exceptions -fno-rtti
 # Packed relocations: a pointer in a table costs a bit of file instead of 24 bytes. What nobody calls
 # is left out. Symbols are bound at the start: the loader and the libraries' names need not stay mapped.
 LDFLAGS += $(SANFLAGS) $(if $(PORTABLE),,$(if $(SANFLAGS),,-static-libgcc) $(if $(TESTING),,-z pack-relative-relocs)) -Wl,-z,now -Wl,--gc-sections

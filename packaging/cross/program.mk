@@ -28,8 +28,8 @@ WARN   += -Wno-cast-qual
 LINK    = -static -pie -Wl,--gc-sections -Wl,-z,now -Wl,-z,relro -Wl,-z,stack-size=8388608
 endif
 
-CFLAGS   += $(HARDEN) -Wno-missing-field-initializers
-CXXFLAGS += $(HARDEN) -Wno-missing-designated-field-initializers
+CFLAGS   += $(HARDEN)
+CXXFLAGS += $(HARDEN)
 
 PROGRAM_SOURCES := $(filter-out src/record/crc.c src/serde/protobuf_shared.c,$(SOURCES)) $(NOT_LINKED) $(CLI)
 OBJECTS := $(PROGRAM_SOURCES:%.c=$(B)/%.o) $(SHIMS:%.cc=$(B)/%.o) $(ADAPTER_SOURCES:%.cc=$(B)/%.o) $(GEN_C:%.c=%.o) $(B)/commit.o
