@@ -19,7 +19,7 @@
 #define COLUMNS                                                                                    \
     " name versions advertisedFrom listeners handler flags errorInItems permissions gate "         \
     "audit repeat route controller "
-#define ROUTE_COLUMNS      " by topic key keysSince idsSince request partitions response results join "
+#define ROUTE_COLUMNS " by topic key keysSince idsSince request partitions response results join "
 #define CONTROLLER_COLUMNS " step adapter forwardable useReserve errorsIn "
 #define OPERATION_COLUMNS  " permissions orClusterAction handler route order "
 #define GATE_COLUMNS       " feature enabled "

@@ -19,17 +19,17 @@ static struct {
     size_t size;
     int count;
 } tables[] = {
-    [TABLE_FIELDS] = {.declaration = "struct wire_field wire_fields[]"        },
-    [TABLE_DEFAULTS] = {.declaration = "void *const wire_defaults_of[]",          .first = "NULL"},
-    [TABLE_OPS] = {.declaration = "struct wire_op wire_ops[]"                                                       },
+    [TABLE_FIELDS] = {.declaration = "struct wire_field wire_fields[]"},
+    [TABLE_DEFAULTS] = {.declaration = "void *const wire_defaults_of[]", .first = "NULL"},
+    [TABLE_OPS] = {.declaration = "struct wire_op wire_ops[]"},
     [TABLE_FIXED] = {.declaration = "struct wire_fixed wire_fixed_fields[]"},
-    [TABLE_TAGGED] = {.declaration = "struct wire_tagged wire_tagged_fields[]"                                                       },
+    [TABLE_TAGGED] = {.declaration = "struct wire_tagged wire_tagged_fields[]"},
     [TABLE_CODES] = {.declaration = "struct wire_code *const wire_codes[]", .first = "NULL"},
-    [TABLE_FORMS] = {.declaration = "struct wire_form wire_forms[]"                                        },
-    [TABLE_VERSIONS] = {.declaration = "uint16_t wire_form_numbers[]"          },
-    [TABLE_SHAPES] = {.declaration = "struct wire_struct *const wire_shapes[]",            .first = "NULL"},
+    [TABLE_FORMS] = {.declaration = "struct wire_form wire_forms[]"},
+    [TABLE_VERSIONS] = {.declaration = "uint16_t wire_form_numbers[]"},
+    [TABLE_SHAPES] = {.declaration = "struct wire_struct *const wire_shapes[]", .first = "NULL"},
     [TABLE_NOTES] = {.declaration = "uint32_t wire_notes[]"},
-    [TABLE_EXTERN] = {.declaration = NULL                                                       },
+    [TABLE_EXTERN] = {.declaration = NULL},
 };
 
 #define TABLE_COUNT (int)(sizeof(tables) / sizeof(tables[0]))

@@ -37,12 +37,12 @@ struct contents {
         uint64_t hash;
         int64_t latest; /* The offset of its last committed record, or -1. */
         uint32_t pass;  /* The last one that found a committed record of it in a replica. */
-    } * keys;
+    } *keys;
     struct contents_transaction {
         int64_t producer_id, first_offset, marker_offset;
         enum contents_outcome outcome;
         enum contents_outcome served; /* What a consumer was told before the marker committed. */
-    } * transactions;
+    } *transactions;
     uint32_t record_count, key_count, transaction_count;
     uint32_t pass;
     bool keeps_tombstones; /* delete.retention.ms is longer than the run. */

@@ -83,7 +83,7 @@ static void send_fetch(struct sharer *s, int32_t leader)
     }
     struct share_fetch_request_fetch_partition partitions[] = {
         {.acknowledgement_batches.items = s->held, .acknowledgement_batches.count = s->held_count},
-        {.partition_index = 1                                       }, /* Never acknowledged. It may belong to another shard or broker. */
+        {.partition_index = 1}, /* Never acknowledged. It may belong to another shard or broker. */
     };
     struct share_fetch_request_fetch_topic topic = {.topic_id =
                                                         world->history.topics[WORLD_DATA_TOPIC].id,

@@ -505,11 +505,11 @@ void failover_min_isr(struct world *world, struct chance *chance, struct failove
     bool topic = chance_percent(chance, 50);
     *out = (struct failover_min_isr){
         .config = {.name = VIEW("min.insync.replicas"),
-                   .value = chance_percent(chance,                                          50) ? VIEW("1") : VIEW("2")},
+                   .value = chance_percent(chance, 50) ? VIEW("1") : VIEW("2")},
         .resource = {.resource_type = topic ? IMAGE_RESOURCE_TOPIC : IMAGE_RESOURCE_BROKER,
                    .resource_name = topic ? VIEW(HISTORY_TOPIC_PREFIX) : VIEW_EMPTY,
                    .configs = {&out->config, 1}},
-        .message.resources = {&out->resource,        1                                         },
+        .message.resources = {&out->resource, 1},
     };
     world_trace(world, "min.insync.replicas of the %s is set to %c",
                 topic ? "data topic" : "cluster", out->config.value.data[0]);

@@ -50,7 +50,7 @@ static const struct setting {
     {"socket.connection.setup.timeout.ms",                          {500, 500}      },
     {"transaction.abort.timed.out.transaction.cleanup.interval.ms", {300, 300}      },
     {"transaction.state.log.num.partitions",                        {1, 1}          },
- /* No record reaches this delivery limit, so one that is never accepted is lost. */
+    /* No record reaches this delivery limit, so one that is never accepted is lost. */
     {"group.share.delivery.count.limit",                            {1000, 1000}    },
     {"group.share.assignment.interval.ms",                          {0, 0}          },
     {"group.share.partition.max.record.locks",                      {20, 2000}      },

@@ -156,7 +156,7 @@ void storage_inspect(struct world *world,
         partition->maybe_outdated[server->id - 1] |= offline_directories(log->logs);
     uint8_t *outdated = &partition->maybe_outdated[server->id - 1];
     if (log->move != NULL) *outdated |= (uint8_t)(1U << log->move->future->directory->index);
-    *outdated &= (uint8_t) ~(1U << log->directory->index);
+    *outdated &= (uint8_t)~(1U << log->directory->index);
     known->directory = log->directory;
     check_last_stable(world, server, partition, log);
     bool in_sync = (partition->isr & 1U << server->id) != 0 && !partition->may_lose &&

@@ -49,13 +49,13 @@ static const struct image_topic *operator_topic(struct client_operator *operator
     const struct image_object *at = NULL, *chosen = NULL;
     uint32_t seen = 0;
     while ((at = image_next(operator->follower.image, IMAGE_TOPIC, at)) != NULL)
-        if (operator_draws(operator, ++ seen) == 0) chosen = at;
+        if (operator_draws(operator, ++seen) == 0) chosen = at;
     return (const void *)chosen;
 }
 
 static int32_t operator_broker(struct client_operator *operator)
 {
-    return operator->broker_first +(int32_t) operator_draws(operator, operator->broker_count);
+    return operator->broker_first + (int32_t)operator_draws(operator, operator->broker_count);
 }
 
 /* ---- orders ---------------------------------------------------------------------------------- */
@@ -77,7 +77,7 @@ static void operator_creates(struct client_operator *operator)
     wire_link_send(&operator->client.link, API_CREATE_TOPICS, 7, &request);
 }
 
-static void operator_deletes(struct client_operator *operator, const struct image_topic * topic)
+static void operator_deletes(struct client_operator *operator, const struct image_topic *topic)
 {
     struct delete_topics_request request;
     struct delete_topics_request_delete_topic_state state;
@@ -91,7 +91,7 @@ static void operator_deletes(struct client_operator *operator, const struct imag
     wire_link_send(&operator->client.link, API_DELETE_TOPICS, 6, &request);
 }
 
-static void operator_grows(struct client_operator *operator, const struct image_topic * topic)
+static void operator_grows(struct client_operator *operator, const struct image_topic *topic)
 {
     struct create_partitions_request request;
     struct create_partitions_request_create_partitions_topic item;
@@ -107,7 +107,7 @@ static void operator_grows(struct client_operator *operator, const struct image_
     wire_link_send(&operator->client.link, API_CREATE_PARTITIONS, 3, &request);
 }
 
-static void operator_reassigns(struct client_operator *operator, const struct image_topic * topic)
+static void operator_reassigns(struct client_operator *operator, const struct image_topic *topic)
 {
     struct alter_partition_reassignments_request request;
     struct alter_partition_reassignments_request_reassignable_topic item;
@@ -120,8 +120,8 @@ static void operator_reassigns(struct client_operator *operator, const struct im
     wire_struct_defaults(&wire_alter_partition_reassignments_request_reassignable_partition_shape,
                          &part);
     for (uint32_t i = 0; i < 3; i++)
-        targets[i] = operator->broker_first +(int32_t)((first + i) % operator->broker_count);
-    part.partition_index = (int32_t)operator_draws(operator,(uint32_t) topic->partition_count);
+        targets[i] = operator->broker_first + (int32_t)((first + i) % operator->broker_count);
+    part.partition_index = (int32_t)operator_draws(operator, (uint32_t)topic->partition_count);
     part.replicas.items = targets;
     part.replicas.count = 1 + (int32_t)operator_draws(operator, 3);
     if (operator_draws(operator, 4) == 0) part.replicas.count = -1; /* Take it back. */
@@ -146,7 +146,7 @@ static void operator_elects(struct client_operator *operator)
     wire_link_send(&operator->client.link, API_ELECT_LEADERS, 2, &request);
 }
 
-static void operator_configures(struct client_operator *operator, const struct image_topic * topic)
+static void operator_configures(struct client_operator *operator, const struct image_topic *topic)
 {
     static const struct {
         const char *name, *value;
@@ -238,7 +238,7 @@ static void operator_asks(struct client_operator *operator)
 }
 
 static void operator_told_cluster(struct client_operator *operator,
-                                  const struct describe_cluster_response * in)
+                                  const struct describe_cluster_response *in)
 {
     if (in->error_code != KAFKA_NONE) {
         client_error(&operator->client, "DescribeCluster", in->error_code);
@@ -252,7 +252,7 @@ static void operator_told_cluster(struct client_operator *operator,
 }
 
 static void operator_told_quorum(struct client_operator *operator,
-                                 const struct describe_quorum_response * in)
+                                 const struct describe_quorum_response *in)
 {
     int16_t error = in->error_code;
     if (error == KAFKA_NONE && in->topics.count == 1 && in->topics.items[0].partitions.count == 1)
@@ -263,8 +263,8 @@ static void operator_told_quorum(struct client_operator *operator,
     }
     const struct describe_quorum_response_partition_data *part =
         &in->topics.items[0].partitions.items[0];
-    if (part->high_watermark < operator->asked_offset || part->leader_epoch<
-                               operator->asked_epoch || part->current_voters.count != 1)
+    if (part->high_watermark < operator->asked_offset ||
+        part->leader_epoch < operator->asked_epoch || part->current_voters.count != 1)
         history_violation(operator->client.history,
                           "Q8: DescribeQuorum tells of %lld in epoch %d, read was %lld in epoch %d",
                           (long long)part->high_watermark, part->leader_epoch,
@@ -276,7 +276,7 @@ static void operator_told_quorum(struct client_operator *operator,
 
 static void operator_fill(struct client *client)
 {
-    struct client_operator *operator= operator_of(client);
+    struct client_operator *operator = operator_of(client);
     if (client->link.wait_count > 0) return;
     if (client->storm)
         operator_orders(operator);
@@ -286,7 +286,7 @@ static void operator_fill(struct client *client)
 
 static void operator_answered(struct client *client, const struct wire_link_wait *wait, void *in)
 {
-    struct client_operator *operator= operator_of(client);
+    struct client_operator *operator = operator_of(client);
     client_rests(client, 20 + operator_draws(operator, 700));
     operator->orders++;
     switch (wait->api) {
@@ -316,9 +316,9 @@ static int64_t operator_beside(struct client *client)
 
 static bool operator_finished(const struct client *client)
 {
-    const struct client_operator *operator=(const void *) client;
+    const struct client_operator *operator = (const void *)client;
     if (client->storm) return false;
-    return !operator->audit ||(operator->cluster_told && operator->quorum_told);
+    return !operator->audit || (operator->cluster_told && operator->quorum_told);
 }
 
 static void operator_ended(struct client *client)
@@ -341,7 +341,7 @@ struct client_operator *client_operator_new(const struct client_seat *seat,
                                             struct quorum_check *check,
                                             struct view cluster_id)
 {
-    struct client_operator *operator= operator_of(client_new(&operator_kind, seat));
+    struct client_operator *operator = operator_of(client_new(&operator_kind, seat));
     struct follower_seat place = {operator->client.io, seat->host, seat->port, check,
                                   cluster_id,          -1};
     follower_init(&operator->follower, &place);

@@ -53,7 +53,7 @@ void population_fill(struct population *population,
 {
     const struct view cluster_id = view_of_string(CLUSTER_ID);
     seat.port = CLUSTER_CONTROLLER_PORT;
-    population->operator= client_operator_new(&seat, &population->check, cluster_id);
+    population->operator = client_operator_new(&seat, &population->check, cluster_id);
     population->operator->broker_count = population->broker_count;
     population->operator->broker_first = 2; /* The node is 1. */
     add(context, &population->operator->client);

@@ -223,16 +223,16 @@ static struct quorum_options options_of(struct model_node *node, struct quorum_e
 {
     *endpoint = (struct quorum_endpoint){VIEW("C"), VIEW("h"), node->port};
     return (struct quorum_options){
-        .self = {node->id,                               node->disk.directory, endpoint, 1, 0, 1},
+        .self = {node->id, node->disk.directory, endpoint, 1, 0, 1},
         .cluster_id = node->foreign ? VIEW("b") : VIEW("a"),
         .is_voter = node->id <= node->model->options.voters,
-        .config = { .election_timeout_ms = MODEL_TIMEOUT_MS / 2,
+        .config = {.election_timeout_ms = MODEL_TIMEOUT_MS / 2,
                  .election_backoff_max_ms = MODEL_TIMEOUT_MS / 2,
                  .fetch_timeout_ms = MODEL_TIMEOUT_MS,
                  .request_timeout_ms = MODEL_TIMEOUT_MS,
                  .retry_backoff_ms = 4,
                  .fetch_max_bytes = (int32_t)sizeof(void *)
-                                      << chance_below(&node->model->chance,                                     4),
+                                      << chance_below(&node->model->chance, 4),
                  .fetch_snapshot_max_bytes = 3,
                  .auto_join = node->model->options.auto_join},
         .seed = chance_next(&node->model->chance),
@@ -345,7 +345,7 @@ static void trace(const struct model_node *node)
     printf("%lld: node %d role %c epoch %d leader %d voters %x end %lld/%d applied %lld\n",
            (long long)node->model->now_ms, node->id, "UPCLFR"[quorum_role(quorum)],
            quorum_epoch(quorum), quorum_leader(quorum), model_voters(node),
-           (long long)node -> disk.end, node->log.last_epoch, (long long)node->applied);
+           (long long)node->disk.end, node->log.last_epoch, (long long)node->applied);
 }
 
 void model_turn(struct model_node *node)

@@ -20,14 +20,8 @@ struct cell {
     enum kafka_error expected[STATES];
 };
 
-#define ALWAYS(error)                                                                              \
-    {                                                                                              \
-        error, error, error                                                                        \
-    }
-#define ALIVE                                                                                      \
-    {                                                                                              \
-        KAFKA_REBALANCE_IN_PROGRESS, KAFKA_NONE, KAFKA_NONE                                        \
-    }
+#define ALWAYS(error) {error, error, error}
+#define ALIVE         {KAFKA_REBALANCE_IN_PROGRESS, KAFKA_NONE, KAFKA_NONE}
 
 static const struct cell cells[] = {
     {UNREGISTERED, {A, NOBODY},          ANY,   ALWAYS(KAFKA_UNKNOWN_MEMBER_ID) }, /* C1 */

@@ -10,16 +10,16 @@
 #include "gen/allocate_producer_ids_response.h"
 #include "gen/broker_heartbeat_request.h"
 
-#define CAUGHT_UP   REGISTRANT_FAR
-#define PAUSE_MS    200
-#define LATE_MS     2500 /* An eighth of the session between two looks, and a busy machine. */
-#define SESSION_MS  REGISTRANT_SESSION_MS
-#define EARLY_MS    50
-#define NOTHING     ((struct registrant_beat){.offset = CAUGHT_UP})
-#define FENCE       ((struct registrant_beat){.offset = CAUGHT_UP, .fence = true})
-#define SHUT_DOWN   ((struct registrant_beat){.offset = CAUGHT_UP, .shut_down = true})
-#define BOTH        ((struct registrant_beat){.offset = CAUGHT_UP, .fence = true, .shut_down = true})
-#define IS_FENCED   ((struct registrant_flags){true, true, false})
+#define CAUGHT_UP  REGISTRANT_FAR
+#define PAUSE_MS   200
+#define LATE_MS    2500 /* An eighth of the session between two looks, and a busy machine. */
+#define SESSION_MS REGISTRANT_SESSION_MS
+#define EARLY_MS   50
+#define NOTHING    ((struct registrant_beat){.offset = CAUGHT_UP})
+#define FENCE      ((struct registrant_beat){.offset = CAUGHT_UP, .fence = true})
+#define SHUT_DOWN  ((struct registrant_beat){.offset = CAUGHT_UP, .shut_down = true})
+#define BOTH       ((struct registrant_beat){.offset = CAUGHT_UP, .fence = true, .shut_down = true})
+#define IS_FENCED  ((struct registrant_flags){true, true, false})
 #define IS_UNFENCED ((struct registrant_flags){true, false, false})
 #define IS_DOWN     ((struct registrant_flags){true, true, true})
 

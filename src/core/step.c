@@ -148,8 +148,8 @@ void *step_add(struct step *step, const struct wire_message *message, int16_t ve
     if (value == NULL) return NULL;
     wire_defaults(message, value);
     *record = (struct step_record){
-        .key = {.bytes = VIEW_NULL },
-        .value = { .message = message, .value = value, .version = version, .bytes = VIEW_NULL},
+        .key = {.bytes = VIEW_NULL},
+        .value = {.message = message, .value = value, .version = version, .bytes = VIEW_NULL},
     };
     step->record_count++;
     return value;
@@ -308,7 +308,7 @@ bool step_decode(struct view bytes, struct arena *arena, struct step_record *out
     if (reader_left(&in) != 0) return false;
     *out = (struct step_record){
         .key = {.bytes = VIEW_NULL},
-        .value = { .message = message,
+        .value = {.message = message,
                 .value = value,
                 .version = (int16_t)version,
                 .bytes = VIEW_NULL},

@@ -180,7 +180,7 @@ static void test_sync_side_by_side(void **state)
     (void)snprintf(gone, sizeof(gone), "%s/gone", rig->dir);
     struct io_sync parts[7] = {
         {.folder = rig->dir},
-        { .folder = gone,   .gone_ok = true},
+        {.folder = gone, .gone_ok = true},
     };
     for (uint32_t i = 2; i < ARRAY_SIZE(parts); i++) {
         char name[8];
@@ -359,7 +359,7 @@ static void test_random(void **state)
 #define IN_BOTH(test)                                                                              \
     {#test " (posix)", test, rig_open_posix, rig_close, NULL},                                     \
     {                                                                                              \
-#test " (sim)", test, rig_open_sim, rig_close, NULL                                        \
+        #test " (sim)", test, rig_open_sim, rig_close, NULL                                        \
     }
 
 int main(void)

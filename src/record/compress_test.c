@@ -19,8 +19,8 @@ static uint8_t *make_text(uint32_t size, uint64_t seed)
 {
     uint8_t *text = malloc(size + 1);
     for (uint32_t i = 0; i < size; i++)
-        text[i] = test_random(&seed) % 16 == 0 ? (uint8_t)test_random(&seed)
-                                               : (uint8_t) "jackdaw "[i % 8];
+        text[i] =
+            test_random(&seed) % 16 == 0 ? (uint8_t)test_random(&seed) : (uint8_t)"jackdaw "[i % 8];
     return text;
 }
 

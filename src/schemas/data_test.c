@@ -19,10 +19,7 @@ struct row {
     const char *problem;
 };
 
-#define ROW(schema, payload, problem)                                                              \
-    {                                                                                              \
-        schema, payload, sizeof(payload) - 1, problem                                              \
-    }
+#define ROW(schema, payload, problem) {schema, payload, sizeof(payload) - 1, problem}
 
 static const struct schemas_checker_limits roomy = {1000000, 1 << 20};
 static struct mem mem;

@@ -2,14 +2,8 @@
 #include "schemas/jsonschema.h"
 
 /* A reason's code says what happens from the writer to the reader, in either direction. */
-#define UPPER(kind, name, code)                                                                    \
-    {                                                                                              \
-        name, code "_ADDED", code "_DECREASED", JSONSCHEMA_##kind, 1                               \
-    }
-#define LOWER(kind, name, code)                                                                    \
-    {                                                                                              \
-        name, code "_ADDED", code "_INCREASED", JSONSCHEMA_##kind, -1                              \
-    }
+#define UPPER(kind, name, code) {name, code "_ADDED", code "_DECREASED", JSONSCHEMA_##kind, 1}
+#define LOWER(kind, name, code) {name, code "_ADDED", code "_INCREASED", JSONSCHEMA_##kind, -1}
 
 static const struct limit {
     const char *name, *added, *narrowed;

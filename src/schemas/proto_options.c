@@ -1,14 +1,12 @@
 /* proto_options.c - the standard options of descriptor.proto. */
 #include "schemas/proto.h"
 
-#define TEXT(owner, number, name)                                                                  \
-    {                                                                                              \
-        PROTO_##owner, number, name, {NULL}, 0                                                     \
-    }
+#define TEXT(owner, number, name) {PROTO_##owner, number, name, {NULL}, 0}
 #define FLAG(owner, number, name)                                                                  \
     {                                                                                              \
-        PROTO_##owner, number, name, {"false", "true"}, 0                                          \
-    }
+        PROTO_##owner, number, name, {"false", "true"}, \
+           0 \
+}
 
 /* clang-format off */
 static const struct proto_standard_option options[] = {

@@ -128,8 +128,8 @@ static void expect(const struct shape *old, const struct shape *new)
     }
     struct trial t = {
         &mem,
-        {.type = old->type,              .text = out_so_far(&texts[0])},
-        {.type = new->type,                              .text = out_so_far(&texts[1])},
+        {.type = old->type, .text = out_so_far(&texts[0])},
+        {.type = new->type, .text = out_so_far(&texts[1])},
         SCHEMAS_OK,
         {""}
     };

@@ -12,7 +12,7 @@
 #define FIELD(type)    RECORD("{'name':'a','type':" type "}")
 #define P3             "syntax = \"proto3\";\n"
 #define D2020          "'$schema':'https://json-schema.org/draft/2020-12/schema',"
-#define SITE           "{'type':'record','name':'Site','namespace':'p','fields':[{'name':'x','type':'int'}]}"
+#define SITE "{'type':'record','name':'Site','namespace':'p','fields':[{'name':'x','type':'int'}]}"
 
 static struct mem mem;
 static char *texts[4096];

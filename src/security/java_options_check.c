@@ -33,7 +33,7 @@ static const struct rule rules[] = {
     {"org.apache.kafka.allowed.login.modules",      APPLIED,     NULL                                            },
     {"org.apache.kafka.disallowed.login.modules",   APPLIED,     NULL                                            },
 
- /* Where Java finds revocation lists, which matters only with JAVA_CHECK_REVOCATION. */
+    /* Where Java finds revocation lists, which matters only with JAVA_CHECK_REVOCATION. */
     {"com.sun.security.enableCRLDP",                IRRELEVANT,  NULL                                            },
     {"com.sun.security.crl.",                       IRRELEVANT,  NULL                                            },
     {"com.sun.security.ocsp.",                      IRRELEVANT,  NULL                                            },

@@ -73,7 +73,7 @@ bool logical_format_time(const struct logical_time *type, int64_t value, char *o
 static bool take_digits(const char **at, const char *separators, int count, int *out)
 {
     if (*separators != '\0' && (**at == '\0' || strchr(separators, *(*at)++) == NULL)) return false;
-    for (*out = 0; count > 0 && isdigit((uint8_t) * *at); count--)
+    for (*out = 0; count > 0 && isdigit((uint8_t)**at); count--)
         *out = *out * 10 + (*(*at)++ - '0');
     return count == 0;
 }

@@ -16,14 +16,8 @@ struct table_column {
     size_t position; /* In characters from the start of the line. */
     bool right;      /* Cells end at `position` instead of starting there. */
 };
-#define TABLE_LEFT(heading, start)                                                                 \
-    {                                                                                              \
-        heading, start, false                                                                      \
-    }
-#define TABLE_RIGHT(heading, end)                                                                  \
-    {                                                                                              \
-        heading, end, true                                                                         \
-    }
+#define TABLE_LEFT(heading, start) {heading, start, false}
+#define TABLE_RIGHT(heading, end)  {heading, end, true}
 
 /* A formatted cell that lives until the end of the block. It holds a topic name and a number. */
 #define TABLE_CELL_BYTES 320

@@ -8,8 +8,8 @@
 #include "record/record.h"
 #include "tier/cache_inside.h"
 
-#define GUESS_BYTES           (32U * 1024U) /* Of an object of unknown size; a larger one is read again. */
-#define SNAPSHOT_HEADER_BYTES 6U            /* Its version, and the CRC-32C of the rest. */
+#define GUESS_BYTES (32U * 1024U) /* Of an object of unknown size; a larger one is read again. */
+#define SNAPSHOT_HEADER_BYTES 6U  /* Its version, and the CRC-32C of the rest. */
 
 static bool is_encoded(const struct tier_manifest *manifest)
 {

@@ -11,8 +11,8 @@
 
 #define READ_BYTES_MAX  (4U * 1024U * 1024U)  /* Returned or skipped by one call. */
 #define AHEAD_BYTES_MAX (64U * 1024U * 1024U) /* 2 GB/s from a store with 30 ms of latency. */
-#define LARGE_BYTES     (8U * 1024U * 1024U) /* A longer batch is checked against the index first. */
-#define ACTIVE_MS       2000                 /* A reader counts for so long after its last read. */
+#define LARGE_BYTES (8U * 1024U * 1024U) /* A longer batch is checked against the index first. */
+#define ACTIVE_MS   2000                 /* A reader counts for so long after its last read. */
 
 struct walk {
     struct tier_call call;

@@ -65,7 +65,7 @@ static void fill_array(struct rig *rig,
     if (op->code == WIRE_OP_ARRAY_FIXED) {
         uint8_t *items = arena_get(&rig->arena, 2u * op->size);
         for (uint32_t i = 0; i < 2u * op->size; i++)
-            items[i] = op->type == WIRE_BOOL ? 1 : (uint8_t)++ * seed;
+            items[i] = op->type == WIRE_BOOL ? 1 : (uint8_t)++*seed;
         array->items = items;
     } else if (op->code == WIRE_OP_ARRAY_STRING) {
         struct view *items = arena_get(&rig->arena, 2 * sizeof(*items));
@@ -89,7 +89,7 @@ static void fill_op(struct rig *rig, const struct wire_op *op, uint8_t *out, uin
         for (uint32_t i = 0; i < op->count; i++) {
             const struct wire_fixed *f = &wire_op_fixed(op)[i];
             for (uint32_t b = 0; b < wire_type_size(f->type); b++)
-                out[f->offset + b] = f->type == WIRE_BOOL ? 1 : (uint8_t)++ * seed;
+                out[f->offset + b] = f->type == WIRE_BOOL ? 1 : (uint8_t)++*seed;
         }
         break;
     case WIRE_OP_STRING: *(struct view *)slot = fill_text(rig, seed, 5); break;

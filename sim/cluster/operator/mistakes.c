@@ -668,7 +668,7 @@ static bool has_records(struct world *world, bool required)
 
 void mistakes_run(struct world *world)
 {
-    static void (*const scripts[FEATURES])(struct world * world) = {
+    static void (*const scripts[FEATURES])(struct world *world) = {
         [FEATURE_RESTORED_NODE] = restore_node,
         [FEATURE_RESTORED_CONTROLLER] = restore_controller,
         [FEATURE_RESTORE_UNDER_JOURNAL] = restore_under_journal,

@@ -39,7 +39,7 @@ struct backup {
         char *path;
         uint8_t *bytes; /* NULL: a directory. */
         uint32_t size;
-    } * entries;
+    } *entries;
     uint32_t count;
 };
 

@@ -67,7 +67,7 @@ bool users_set_all(struct talk *talk,
                 .salted_password =
                     sasl_salted_password(arena, credential->mechanism, credential->password, salt,
                                          credential->iterations),
-            };
+        };
     }
     if (arena->failed) {
         talk_report(talk, TALK_ERROR, "out of memory");

@@ -226,12 +226,13 @@ struct describer {
 
 #define ENTRY(type) struct type##_group_describe_response_described_group
 #define DESCRIBER(type)                                                                            \
-    {                                                                                              \
-        type##_describe, &wire_##type##_group_describe_response_described_group_shape,             \
-            sizeof(ENTRY(type)), offsetof(ENTRY(type), group_id),                                  \
-            offsetof(ENTRY(type), error_code), offsetof(ENTRY(type), error_message),               \
-            offsetof(ENTRY(type), authorized_operations)                                           \
-    }
+    {type##_describe,                                                                              \
+     &wire_##type##_group_describe_response_described_group_shape,                                 \
+     sizeof(ENTRY(type)),                                                                          \
+     offsetof(ENTRY(type), group_id),                                                              \
+     offsetof(ENTRY(type), error_code),                                                            \
+     offsetof(ENTRY(type), error_message),                                                         \
+     offsetof(ENTRY(type), authorized_operations)}
 
 #define SORT_MEMBERS(request, group)                                                               \
     hash_order_sort(                                                                               \

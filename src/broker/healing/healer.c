@@ -29,7 +29,7 @@
 #define HAND_OVER_WAIT_MS  1000  /* Most ranges are healed sooner. */
 #define HAND_OVER_PAUSE_MS 10000
 static_assert(HAND_OVER_PAUSE_MS < 30000, "a client must not reach its request.timeout.ms");
-#define STEPS_PER_TURN     8U
+#define STEPS_PER_TURN 8U
 
 enum healer_state {
     HEALER_IDLE,

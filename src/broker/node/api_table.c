@@ -26,7 +26,7 @@
     }
 
 /* The offset of a field that must be a string. */
-#define STRING_AT(type, field) _Generic(((type *)NULL)->field, struct view : offsetof(type, field))
+#define STRING_AT(type, field) _Generic(((type *)NULL)->field, struct view: offsetof(type, field))
 
 static bool handle_private(struct shard *shard, struct request *request);
 

@@ -316,10 +316,10 @@ static int node_shard(struct node *node)
         .settings =
             {
                        .request_max_bytes = node_request_max(node),
-                       .limits = {UINT32_MAX, UINT32_MAX, NULL, 0},                     /* Until dynamic_apply(). */
+                       .limits = {UINT32_MAX, UINT32_MAX, NULL, 0}, /* Until dynamic_apply(). */
                 .idle_ms = broker_setting_number(node, "connections.max.idle.ms"),
                        .receive_budget_bytes = node_receive_budget(node),
-                       .slow_request_ms = broker_setting_number(node,                                    "dohle.request.slow.ms"),
+                       .slow_request_ms = broker_setting_number(node, "dohle.request.slow.ms"),
                        .legacy_versions =
                     view_is(broker_setting(node, VIEW("dohle.legacy.protocols")), "true"),
                        .unstable_versions =
@@ -334,7 +334,7 @@ static int node_shard(struct node *node)
                        .charge = quotas_charge,
                        .observe = meter_observe,
                        .audit = audit_respond,
-                       .admit = node_admit                                                                   },
+                       .admit = node_admit},
     };
     int result = shard_open(&options, &node->shard);
     node->process->shards[node->index] = node->shard;

@@ -309,7 +309,7 @@ void raft_handle_fetch_snapshot(struct shard *shard, struct request *request)
         .request = request,
         .response = response,
         .id = {wanted.snapshot.end, wanted.snapshot.epoch},
-        .slice = { .position = wanted.position,     .bytes = bytes,          .room = room},
+        .slice = {.position = wanted.position, .bytes = bytes, .room = room},
     };
     memory_share(&read->memory, raft->node->mem, 0);
     read->op.done = raft_snapshot_done;

@@ -14,7 +14,7 @@ struct replica;
 struct replacement {
     struct replacement_progress *progress; /* Owned. NULL if the state is REPLACEMENT_NONE. */
     enum replacement_state state : 8;
-    enum replacement_wait wait   : 8;
+    enum replacement_wait wait : 8;
     uint8_t causes;      /* A set of enum replacement_cause. */
     bool was_intact;     /* When it resigned; so it may take its directory back. */
     bool can_be_in_sync; /* False while it may need the new copy to reach the ISR at all. */

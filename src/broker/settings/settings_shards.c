@@ -14,7 +14,7 @@
 #define SHARD_MEMORY_BYTES (UINT64_C(128) * 1024 * 1024)
 #define SHARD_DESCRIPTORS  1024u
 #define DEFAULT_SHARDS_MAX 8u
-#define IMAGE_FACTOR       4u /* About how much larger the metadata is in memory than in a snapshot. */
+#define IMAGE_FACTOR 4u /* About how much larger the metadata is in memory than in a snapshot. */
 
 struct choice {
     uint32_t count;

@@ -8,8 +8,8 @@
 
 #define HEADER_WINDOW_BYTES 4096u
 #define WARM_BYTES          (256u * 1024u)
-#define SPAN_OFFSETS        4096 /* A read_committed fetch starts no batch further from its first. */
-#define BATCHES_MAX         10000u
+#define SPAN_OFFSETS 4096 /* A read_committed fetch starts no batch further from its first. */
+#define BATCHES_MAX  10000u
 
 /* ---- the disk -------------------------------------------------------------------------------- */
 

@@ -25,7 +25,7 @@ static void convert_topic(struct request *request,
                 .error_message = from->acknowledge_error_message,
                 .current_leader.leader_id = from->current_leader.leader_id,
                 .current_leader.leader_epoch = from->current_leader.leader_epoch,
-            };
+        };
     }
 }
 

@@ -102,7 +102,7 @@ static void copy_partition(struct listing *listing, const struct transaction_mac
                 .transactional_id = arena_copy(&request->arena, node->key),
                 .producer_id = now->producer.id,
                 .transaction_state = view_of_string(transaction_state_name(now->state)),
-            };
+        };
     }
 }
 

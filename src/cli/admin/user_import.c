@@ -31,7 +31,7 @@ static uint32_t mechanisms_of(const struct users_export *export, struct view use
     uint32_t bits = 0;
     for (uint32_t i = 0; i < export->count; i++)
         if (view_equal(export->credentials[i].name, user))
-            bits |= 1U << (uint32_t) export->credentials[i].mechanism;
+            bits |= 1U << (uint32_t)export->credentials[i].mechanism;
     return bits;
 }
 

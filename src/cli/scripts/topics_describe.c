@@ -135,10 +135,10 @@ static struct selection select_partition(struct description *d,
         const char *option;
         bool applies;
     } rules[] = {
-        {"under-replicated-partitions",                  in_sync < replication_factor(d, partition)},
-        {"unavailable-partitions",                                              !talk_has_broker(&d->script->talk,                                                     partition->leader_id)},
-        {"under-min-isr-partitions",                         partition->leader_id < 0 || in_sync < min_isr  },
-        {"at-min-isr-partitions",in_sync == min_isr    },
+        {"under-replicated-partitions", in_sync < replication_factor(d, partition)},
+        {"unavailable-partitions", !talk_has_broker(&d->script->talk, partition->leader_id)},
+        {"under-min-isr-partitions", partition->leader_id < 0 || in_sync < min_isr},
+        {"at-min-isr-partitions", in_sync == min_isr},
     };
     struct selection result = {0};
     for (size_t i = 0; i < ARRAY_SIZE(rules); i++) {

@@ -186,7 +186,7 @@ static enum cli_exit add_single_set(struct start *start)
 {
     const char *protocol = start->secure != NULL ? "SASL_SSL" : "PLAINTEXT";
     const struct start_ports *chosen = &start->test.chosen;
-    char(*texts)[sizeof(start->chosen_set[0])] = start->chosen_set;
+    char (*texts)[sizeof(start->chosen_set[0])] = start->chosen_set;
     (void)snprintf(texts[0], sizeof(*texts), "listeners=%s://127.0.0.1:%u", protocol,
                    chosen->ports[0]);
     (void)snprintf(texts[1], sizeof(*texts), "advertised.listeners=%s://localhost:%u", protocol,

@@ -381,7 +381,7 @@ struct start_apply *start_apply_new(struct process *process,
         .expected_brokers = brokers,
         .declared = {.has_topic = has_topic, .waiting_for = WAITING, .standalone = brokers <= 1},
         .result = START_APPLY_STOPPED,
-        .declare = {.mode = DECLARE_CREATE_MISSING,                      .difference = &apply->difference              }
+        .declare = {.mode = DECLARE_CREATE_MISSING, .difference = &apply->difference}
     };
     memory_init(&apply->mem, 0);
     out_init(&apply->warnings, &apply->mem);

@@ -36,22 +36,14 @@ struct member {
 typedef BACKUP_LIST(char) any_list;
 
 #define PLAIN(name, type, field, how)                                                              \
-    {                                                                                              \
-        name, offsetof(struct backup_##type, field), .kind = KIND_##how                            \
-    }
+    {name, offsetof(struct backup_##type, field), .kind = KIND_##how}
 #define INTEGER(name, type, field, low, high)                                                      \
-    {                                                                                              \
-        name, offsetof(struct backup_##type, field), KIND_INTEGER, .min = (low), .max = (high)     \
-    }
+    {name, offsetof(struct backup_##type, field), KIND_INTEGER, .min = (low), .max = (high)}
 #define OPTIONAL(name, type, field, how)                                                           \
-    {                                                                                              \
-        name, offsetof(struct backup_##type, field), KIND_##how, true, .max = OFFSET_MAX           \
-    }
+    {name, offsetof(struct backup_##type, field), KIND_##how, true, .max = OFFSET_MAX}
 #define LIST(name, type, field, of)                                                                \
-    {                                                                                              \
-        name, offsetof(struct backup_##type, field), KIND_LIST,                                    \
-            .item = of##_members, .item_bytes = sizeof(struct backup_##of)                         \
-    }
+    {name, offsetof(struct backup_##type, field), KIND_LIST, .item = of##_members,                 \
+     .item_bytes = sizeof(struct backup_##of)}
 
 /* clang-format off */
 static const struct member pair_members[] = {

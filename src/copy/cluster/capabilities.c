@@ -64,9 +64,9 @@ void capabilities_print_not_visible(const struct brokers *source, enum copy_mess
         const char *name;
     } parts[] = {
         {!capabilities_lists_quotas(source) && !selection_skips(job, "quotas"), "quotas"},
-        {!capabilities_lists_users(source) && !selection_skips(job,                                                          "users"),           "SCRAM users"},
-        {lacks_topic_ids(source),                                             "topic ids"                                           },
-        {!capabilities_lists_transactions(source),   "transactions"},
+        {!capabilities_lists_users(source) && !selection_skips(job, "users"), "SCRAM users"},
+        {lacks_topic_ids(source), "topic ids"},
+        {!capabilities_lists_transactions(source), "transactions"},
     };
     char text[200] = "not visible in the source's release of Kafka:";
     const char *separator = "";

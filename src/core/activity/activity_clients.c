@@ -25,7 +25,7 @@ static uint8_t copy_text(uint8_t out[ACTIVITY_CLIENT_TEXT_BYTES], struct view te
     out[size++] = '~';
     uint64_t hash = map_hash(0, text);
     for (uint32_t i = 1; i < SUFFIX_BYTES; i++, hash >>= 4)
-        out[size++] = (uint8_t) "0123456789abcdef"[hash & 15];
+        out[size++] = (uint8_t)"0123456789abcdef"[hash & 15];
     return (uint8_t)size;
 }
 

@@ -744,13 +744,15 @@ static void moves(void **state)
 {
     struct rig *rig = *state;
     static const bool may[5][5] = {
-        [CLASSIC_EMPTY] = {[CLASSIC_PREPARING] = true,  [CLASSIC_DEAD] = true},
-        [CLASSIC_PREPARING] =
-            {[CLASSIC_COMPLETING] = true,                           [CLASSIC_EMPTY] = true, [CLASSIC_DEAD] = true},
-        [CLASSIC_COMPLETING] =
-            {[CLASSIC_STABLE] = true,[CLASSIC_PREPARING] = true, [CLASSIC_DEAD] = true},
-        [CLASSIC_STABLE] = {[CLASSIC_PREPARING] = true,                           [CLASSIC_DEAD] = true},
-        [CLASSIC_DEAD] = {[CLASSIC_DEAD] = true                      },
+        [CLASSIC_EMPTY] = {[CLASSIC_PREPARING] = true, [CLASSIC_DEAD] = true},
+        [CLASSIC_PREPARING] = {[CLASSIC_COMPLETING] = true,
+                           [CLASSIC_EMPTY] = true,
+                           [CLASSIC_DEAD] = true},
+        [CLASSIC_COMPLETING] = {[CLASSIC_STABLE] = true,
+                           [CLASSIC_PREPARING] = true,
+                           [CLASSIC_DEAD] = true},
+        [CLASSIC_STABLE] = {[CLASSIC_PREPARING] = true, [CLASSIC_DEAD] = true},
+        [CLASSIC_DEAD] = {[CLASSIC_DEAD] = true},
     };
     for (int from = CLASSIC_EMPTY; from <= CLASSIC_DEAD; from++) {
         for (int to = CLASSIC_EMPTY; to <= CLASSIC_DEAD; to++) {

@@ -190,9 +190,7 @@ static const consumer_metadata initial_member = {.instance_id.null = true,
                                                  .server_assignor.null = true};
 
 #define RECORD(name, initial)                                                                      \
-    {                                                                                              \
-        &wire_consumer_group_##name##_key, &wire_consumer_group_##name##_value, initial            \
-    }
+    {&wire_consumer_group_##name##_key, &wire_consumer_group_##name##_value, initial}
 
 const struct engine_type consumer_group_type = {
     .base.name = VIEW("consumer"),

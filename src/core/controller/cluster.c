@@ -25,8 +25,9 @@
 
 #define CLUSTER_RANGE(text, low, high)                                                             \
     {                                                                                              \
-        {(const uint8_t *)(text), sizeof(text) - 1, false, false}, low, high                       \
-    }
+        {(const uint8_t *)(text), sizeof(text) - 1, false, false}, \
+        low, high \
+}
 
 static const struct image_range cluster_ranges[] = {
     CLUSTER_RANGE(FEATURE_ELR, 0, 1),

@@ -194,11 +194,11 @@ static void test_filters(void **state)
         {.resource_type_filter = 99,
          .pattern_type_filter = ANY,
          .operation = ANY,
-         .permission_type = ANY                                   },
+         .permission_type = ANY},
         {.resource_type_filter = ANY,
          .pattern_type_filter = ANY,
          .operation = 99,
-         .permission_type = ANY                                    },
+         .permission_type = ANY},
     };
     /* What two filters mean is listed twice and removed once. */
     assert_string_equal(erase(&rig, filters, 4), "4: 0/1 0/4 42/0 42/0");

@@ -121,7 +121,7 @@ static bool elect_topic(struct cluster *cluster,
                 .partition_id = index,
                 .error_code = error,
                 .error_message = elect_message(error),
-            };
+        };
     }
     return true;
 }

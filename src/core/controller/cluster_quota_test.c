@@ -35,7 +35,7 @@ static const char *alter(struct cluster_rig *rig, entry_in *entries, int32_t cou
 
 #define ENTRY(whom, what)                                                                          \
     {                                                                                              \
-        .entity = {(whom), ARRAY_SIZE(whom)}, .ops = {(what), ARRAY_SIZE(what) }                   \
+        .entity = {(whom), ARRAY_SIZE(whom)}, .ops = {(what), ARRAY_SIZE(what)}                    \
     }
 
 static void test_records(void **unused)

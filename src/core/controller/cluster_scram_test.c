@@ -71,10 +71,11 @@ static const char *alter(struct cluster_rig *rig, struct asking asking)
     .deletion_count = ARRAY_SIZE(((deletion_in[]){__VA_ARGS__}))
 #define ALTER(rig, ...) alter((rig), (struct asking){__VA_ARGS__})
 #define USER(user, how, times)                                                                     \
-    {                                                                                              \
-        .name = VIEW(user), .mechanism = (how), .iterations = (times), .salt = VIEW("salt"),       \
-        .salted_password = VIEW("password")                                                        \
-    }
+    {.name = VIEW(user),                                                                           \
+     .mechanism = (how),                                                                           \
+     .iterations = (times),                                                                        \
+     .salt = VIEW("salt"),                                                                         \
+     .salted_password = VIEW("password")}
 
 static void test_scram(void **unused)
 {

@@ -248,7 +248,7 @@ static void test_authorization(void **state)
     in.topics.count = 1;
     struct step *step = rig_step(rig);
     step->caller.allows = deny_all;
-    step->caller.allows_context = (void *)(uintptr_t) "seen";
+    step->caller.allows_context = (void *)(uintptr_t)"seen";
     assert_int_equal(cluster_create_topics(rig->cluster, step, &in, &out), STEP_DONE);
     assert_int_equal(out.topics.items[0].error_code, KAFKA_TOPIC_AUTHORIZATION_FAILED);
 
@@ -263,7 +263,7 @@ static void test_authorization(void **state)
     struct delete_topics_response deleted;
     step = rig_step(rig);
     step->caller.allows = deny_all;
-    step->caller.allows_context = (void *)(uintptr_t) "seen";
+    step->caller.allows_context = (void *)(uintptr_t)"seen";
     assert_int_equal(cluster_delete_topics(rig->cluster, step, &deletes, &deleted), STEP_DONE);
     assert_int_equal(deleted.responses.items[0].error_code, KAFKA_TOPIC_AUTHORIZATION_FAILED);
     assert_true(view_is(deleted.responses.items[0].name, "seen"));
@@ -274,10 +274,9 @@ static void test_authorization(void **state)
 
 /* ---- DeleteTopics ---------------------------------------------------------------------------- */
 
-static struct delete_topics_response delete (
-    struct cluster_rig *rig,
-    struct delete_topics_request_delete_topic_state *topics,
-    int32_t count)
+static struct delete_topics_response delete(struct cluster_rig *rig,
+                                            struct delete_topics_request_delete_topic_state *topics,
+                                            int32_t count)
 {
     struct delete_topics_request in = {
         .timeout_ms = 10000, .topics = {topics, count}
@@ -305,7 +304,7 @@ static void test_delete(void **state)
     topics[4].name = VIEW_NULL;
     topics[5].name = VIEW("two");
     topics[5].topic_id = rig_uuid(78);
-    struct delete_topics_response out = delete (rig, topics, ARRAY_SIZE(topics));
+    struct delete_topics_response out = delete(rig, topics, ARRAY_SIZE(topics));
     static const int16_t errors[] = {
         KAFKA_UNKNOWN_TOPIC_ID, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
         KAFKA_INVALID_REQUEST,  KAFKA_INVALID_REQUEST,
@@ -316,7 +315,7 @@ static void test_delete(void **state)
         assert_int_equal(out.responses.items[i].error_code, errors[i]);
     assert_int_equal(rig->step.record_count, 0);
 
-    out = delete (rig, &topics[2], 1);
+    out = delete(rig, &topics[2], 1);
     assert_int_equal(out.responses.items[0].error_code, KAFKA_NONE);
     assert_true(view_is(out.responses.items[0].name, "one"));
     assert_string_equal(rig->text, "RemoveTopicRecord");
@@ -503,13 +502,13 @@ static void test_units(void **state)
     struct cluster_rig *rig = *state;
     struct cluster_config_context context = {.image = cluster_image(rig->cluster),
                                              .static_config = static_hours,
-                                             .static_context = (void *)(uintptr_t) "24"};
+                                             .static_context = (void *)(uintptr_t)"24"};
     const struct config_def *def = config_find(CONFIG_TOPIC, VIEW("retention.ms"));
     struct cluster_config_value value = cluster_config_value(&context, VIEW("t"), def);
     assert_int_equal(cluster_config_number(&value), 86400000);
     assert_true(view_is(cluster_config_text(&value, &rig->arena), "86400000"));
     assert_int_equal(value.source, CLUSTER_SOURCE_STATIC);
-    context.static_context = (void *)(uintptr_t) "-1";
+    context.static_context = (void *)(uintptr_t)"-1";
     value = cluster_config_value(&context, VIEW("t"), def);
     assert_int_equal(cluster_config_number(&value), -1);
 }

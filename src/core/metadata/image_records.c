@@ -22,8 +22,8 @@ static void *image_record(struct arena *arena,
     if (value == NULL) return NULL;
     wire_defaults(message, value);
     *out = (struct step_record){
-        .key = {.bytes = VIEW_NULL },
-        .value = { .message = message, .value = value, .version = version, .bytes = VIEW_NULL},
+        .key = {.bytes = VIEW_NULL},
+        .value = {.message = message, .value = value, .version = version, .bytes = VIEW_NULL},
     };
     return value;
 }

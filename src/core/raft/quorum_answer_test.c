@@ -555,7 +555,7 @@ static int16_t add_voter_at(struct quorum_endpoint first, struct quorum_endpoint
         .cluster_id = CLUSTER,
         .voter_id = 2,
         .voter_directory_id = {{9}},
-        .listeners = { listeners,  2}
+        .listeners = {listeners, 2}
     };
     struct add_raft_voter_response out = {0};
     rig_open(&rig);

@@ -329,8 +329,8 @@ static void a_shorter_witness_does_not_vouch_for_a_log_that_met_corruption(void 
 {
     (void)state;
     struct log_peer peers[] = {
-        {.id = 2,          .state = LOG_PEER_STARTING},
-        { .id = 3, .state = LOG_PEER_ANSWERED,          .witness = true, .electable = true},
+        {.id = 2, .state = LOG_PEER_STARTING},
+        {.id = 3, .state = LOG_PEER_ANSWERED, .witness = true, .electable = true},
     };
     peers[1].position.end = peers[1].epoch_end = 1;
     struct log_comparison comparison = {

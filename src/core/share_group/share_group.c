@@ -332,9 +332,7 @@ static const target_value initial_target;
 static const current_value initial_current = {.previous_member_epoch = -1};
 
 #define RECORD(name, initial)                                                                      \
-    {                                                                                              \
-        &wire_share_group_##name##_key, &wire_share_group_##name##_value, initial                  \
-    }
+    {&wire_share_group_##name##_key, &wire_share_group_##name##_value, initial}
 
 const struct engine_type share_group_type = {
     .base.name = VIEW("share"),

@@ -146,9 +146,7 @@ static const streams_current initial_current = {.previous_member_epoch = -1,
                                                 .state = STREAMS_STABLE};
 
 #define RECORD(name, initial)                                                                      \
-    {                                                                                              \
-        &wire_streams_group_##name##_key, &wire_streams_group_##name##_value, initial              \
-    }
+    {&wire_streams_group_##name##_key, &wire_streams_group_##name##_value, initial}
 
 const struct engine_type streams_group_type = {
     .base.name = VIEW("streams"),

@@ -122,7 +122,7 @@ static void build_request(struct arena *arena,
         {.subtopology_id = VIEW("0"),
          .source_topics = {sources, 1},
          .state_changelog_topics = {&changelog, 1}},
-        {.subtopology_id = VIEW("1"),                           .source_topics = {sources + 1, 1}},
+        {.subtopology_id = VIEW("1"), .source_topics = {sources + 1, 1}},
     };
     static struct streams_group_heartbeat_request_topology topology = {
         .subtopologies = {subtopologies, 2}

@@ -12,9 +12,7 @@
 #define WATCH      (STEP(VERIFY) | STEP(MEASURE))
 #define WORK       (WATCH | STEP(DELETE) | STEP(COPY))
 #define ROW(phase, steps, mandate, keep, ...)                                                      \
-    {                                                                                              \
-        {__VA_ARGS__}, REMOTE_PHASE_##phase, (steps), REMOTE_MANDATE_##mandate, REMOTE_KEEP_##keep \
-    }
+    {{__VA_ARGS__}, REMOTE_PHASE_##phase, (steps), REMOTE_MANDATE_##mandate, REMOTE_KEEP_##keep}
 #define FLAG_COUNT 18U
 
 static void plans_match_the_table(void **state)

@@ -14,19 +14,14 @@ enum {
 };
 
 #define COPY(from, found, compared, ...)                                                           \
-    {                                                                                              \
-        .origin = REMOTE_ORIGIN_##from, .objects = REMOTE_OBJECTS_##found,                         \
-        .records = REMOTE_RECORDS_##compared, __VA_ARGS__                                          \
-    }
-#define UNFINISHED .unfinished = true
-#define PERMITS(copy, verdict, uses)                                                               \
-    {                                                                                              \
-        copy, REMOTE_VERDICT_##verdict, uses                                                       \
-    }
+    {.origin = REMOTE_ORIGIN_##from,                                                               \
+     .objects = REMOTE_OBJECTS_##found,                                                            \
+     .records = REMOTE_RECORDS_##compared,                                                         \
+     __VA_ARGS__}
+#define UNFINISHED                   .unfinished = true
+#define PERMITS(copy, verdict, uses) {copy, REMOTE_VERDICT_##verdict, uses}
 #define METHODS(copy, a, b, c, d)                                                                  \
-    {                                                                                              \
-        copy, REMOTE_METHOD_##a, REMOTE_METHOD_##b, REMOTE_METHOD_##c, REMOTE_METHOD_##d           \
-    }
+    {copy, REMOTE_METHOD_##a, REMOTE_METHOD_##b, REMOTE_METHOD_##c, REMOTE_METHOD_##d}
 
 static uint32_t uses_of(struct remote_evidence copy)
 {

@@ -13,10 +13,7 @@ struct thread_group {
     pthread_cond_t ended;
 };
 
-#define THREAD_GROUP_INIT                                                                          \
-    {                                                                                              \
-        .ended = PTHREAD_COND_INITIALIZER                                                          \
-    }
+#define THREAD_GROUP_INIT {.ended = PTHREAD_COND_INITIALIZER}
 
 /* Call `run` on another thread. False: none could be started. */
 MUST_USE bool thread_group_start(struct thread_group *group,

@@ -384,8 +384,8 @@ static void closed_segments_survive_a_fault_at_every_call(void **state)
     (void)state;
     const struct sim_fault faults[] = {
         {.kind = SIM_FAULT_CRASH},
-        { .error = -EIO, .calls = SIM_CALL_SYNC},
-        { .error = -EMFILE, .calls = SIM_CALL_OPEN},
+        {.error = -EIO, .calls = SIM_CALL_SYNC},
+        {.error = -EMFILE, .calls = SIM_CALL_OPEN},
     };
     for (size_t i = 0; i < ARRAY_SIZE(faults); i++) {
         struct sim_fault fault = faults[i];

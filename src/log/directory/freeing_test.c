@@ -325,9 +325,9 @@ static void a_crash_or_a_fault_in_any_call_leaves_no_shortened_file(void **state
     (void)state;
     const struct sim_fault faults[] = {
         {.kind = SIM_FAULT_CRASH},
-        { .kind = SIM_FAULT_ERROR,          .error = -EIO},
-        { .kind = SIM_FAULT_ERROR,       .error = -ENOSPC},
-        { .kind = SIM_FAULT_ERROR,       .error = -EMFILE},
+        {.kind = SIM_FAULT_ERROR, .error = -EIO},
+        {.kind = SIM_FAULT_ERROR, .error = -ENOSPC},
+        {.kind = SIM_FAULT_ERROR, .error = -EMFILE},
     };
     const enum cause causes[] = {RETENTION, TOPIC_DELETION};
     for (size_t i = 0; i < ARRAY_SIZE(faults) * ARRAY_SIZE(causes); i++) {

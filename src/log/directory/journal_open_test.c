@@ -150,8 +150,8 @@ static void the_growth_survives_a_fault_at_every_call(void **state)
     (void)state;
     const struct sim_fault faults[] = {
         {.kind = SIM_FAULT_CRASH},
-        { .error = -EIO,    .calls = SIM_CALL_WRITE | SIM_CALL_SYNC, .under = JOURNAL},
-        {       .error = -ENOMEM, .calls = SIM_CALL_WRITE, .under = JOURNAL},
+        {.error = -EIO, .calls = SIM_CALL_WRITE | SIM_CALL_SYNC, .under = JOURNAL},
+        {.error = -ENOMEM, .calls = SIM_CALL_WRITE, .under = JOURNAL},
     };
     for (size_t i = 0; i < ARRAY_SIZE(faults); i++) {
         struct sim_fault fault = faults[i];
@@ -226,11 +226,11 @@ static void the_creation_survives_a_fault_at_every_call(void **state)
     (void)state;
     const uint32_t calls = SIM_CALL_WRITE | SIM_CALL_SYNC | SIM_CALL_RENAME | SIM_CALL_MKDIR;
     const struct sim_fault faults[] = {
-        {.kind = SIM_FAULT_CRASH            },
-        { .error = -EIO, .calls = calls | SIM_CALL_SYNC_DIR},
-        { .error = -ENOSPC,                     .calls = calls},
-        { .error = -EFBIG,            .calls = SIM_CALL_WRITE},
-        { .error = -EMFILE,             .calls = SIM_CALL_OPEN},
+        {.kind = SIM_FAULT_CRASH},
+        {.error = -EIO, .calls = calls | SIM_CALL_SYNC_DIR},
+        {.error = -ENOSPC, .calls = calls},
+        {.error = -EFBIG, .calls = SIM_CALL_WRITE},
+        {.error = -EMFILE, .calls = SIM_CALL_OPEN},
     };
     for (size_t i = 0; i < ARRAY_SIZE(faults); i++) {
         struct sim_fault fault = faults[i];

@@ -264,8 +264,8 @@ static void a_failed_commit_takes_every_shard_offline(void **state)
 {
     (void)state;
     const struct sim_fault faults[] = {
-        {.calls = SIM_CALL_SYNC, .under = JOURNAL, .nth = 2              },
-        { .calls = SIM_CALL_WRITE,      .under = JOURNAL,         .nth = 2, .kind = SIM_FAULT_TORN},
+        {.calls = SIM_CALL_SYNC, .under = JOURNAL, .nth = 2},
+        {.calls = SIM_CALL_WRITE, .under = JOURNAL, .nth = 2, .kind = SIM_FAULT_TORN},
     };
     for (size_t i = 0; i < ARRAY_SIZE(faults); i++) {
         struct shards *shards = shards_new(1, 0);

@@ -4,7 +4,7 @@
 #include "test/storage/rig/damage.h"
 
 #define UP_TO_CLUSTER_ID "#\ncluster.id=MkU3OEVBNTcwNTJENDM2QT"
-#define WHOLE_FILE       UP_TO_CLUSTER_ID "\ndirectory.id=7SQ5t7YoRWyCFjgJAL1gzg\nnode.id=1\nversion=1\n"
+#define WHOLE_FILE UP_TO_CLUSTER_ID "\ndirectory.id=7SQ5t7YoRWyCFjgJAL1gzg\nnode.id=1\nversion=1\n"
 
 static void write_valid_file(struct rig *rig, struct view text)
 {

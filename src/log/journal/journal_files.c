@@ -133,7 +133,7 @@ static int guard_change(struct io *io, const char *directory, uint32_t index)
     if (error == 0) error = disk_unlink_if_there(io, path_of(directory, FILE_NOTICE, index).text);
     const struct io_sync parts[] = {
         {.folder = guard.text, .gone_ok = true},
-        {.folder = directory                   }
+        {.folder = directory}
     };
     return error < 0 ? error : io_disk_sync_all(io, parts, ARRAY_SIZE(parts));
 }

@@ -50,7 +50,7 @@ int64_t s3_parse_time(const char *text)
     if (rest == NULL) return 0;
     int64_t fraction_ms = 0;
     if (*rest == '.')
-        for (int64_t unit = 100; isdigit((uint8_t) * ++rest); unit /= 10)
+        for (int64_t unit = 100; isdigit((uint8_t)*++rest); unit /= 10)
             fraction_ms += (*rest - '0') * unit;
     if (*rest != '\0' && date_text_read(rest, "%z", &zone) == NULL) return 0;
     return ((int64_t)timegm(&time) - zone.tm_gmtoff) * 1000 + fraction_ms;
