@@ -24,6 +24,9 @@ LINK    = -Wl,-dead_strip
 else
 # musl's macros for IPv6 addresses cast const away.
 WARN   += -Wno-cast-qual
+# Compiled without builtins, so that the compiler does not turn a function into a call of itself.
+LIBC    = packaging/cross/string.c
+$(B)/packaging/cross/string.o: private CFLAGS += -fno-builtin
 # musl takes the default size of a thread's stack from here. This is glibc's.
 LINK    = -static -pie -Wl,--gc-sections -Wl,-z,now -Wl,-z,relro -Wl,-z,stack-size=8388608
 endif
@@ -31,7 +34,7 @@ endif
 CFLAGS   += $(HARDEN)
 CXXFLAGS += $(HARDEN)
 
-PROGRAM_SOURCES := $(filter-out src/record/crc.c src/serde/protobuf_shared.c,$(SOURCES)) $(NOT_LINKED) $(CLI)
+PROGRAM_SOURCES := $(filter-out src/record/crc.c src/serde/protobuf_shared.c,$(SOURCES)) $(NOT_LINKED) $(CLI) $(LIBC)
 OBJECTS := $(PROGRAM_SOURCES:%.c=$(B)/%.o) $(SHIMS:%.cc=$(B)/%.o) $(ADAPTER_SOURCES:%.cc=$(B)/%.o) $(GEN_C:%.c=%.o) $(B)/commit.o
 $(OBJECTS): $(O)/headers
 $(ADAPTER_SOURCES:%.cc=$(B)/%.o): private CXXFLAGS += -fexceptions -frtti -DNDEBUG -Wno-unused-parameter
