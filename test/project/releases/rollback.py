@@ -10,8 +10,8 @@ from upgrade import Load, run, start_load, starting
 SETTINGS = {"default.replication.factor": 3, "min.insync.replicas": 2, "dohle.journal.enable": "true"}
 
 
-def manual_commands() -> list[str]:
-    section = (ROOT / "docs/upgrading.md").read_text().partition("\n## Data and rollbacks\n")[2]
+def manual_commands(heading: str) -> list[str]:
+    section = (ROOT / "docs/upgrading.md").read_text().partition(f"\n## {heading}\n")[2]
     steps = section.partition("\n1. ")[2].partition("\n\n")[0]
     return [command.removeprefix("sudo ") for command in re.findall(r"`(.+?)`", steps)]
 
@@ -23,7 +23,7 @@ def has_journal(node: Member) -> bool:
 def roll_back(node: Member, released: str) -> None:
     """Runs Dohle's commands as written, and stands in for systemd and apt."""
     installed = DOHLE
-    for command in manual_commands():
+    for command in manual_commands("Data and rollbacks"):
         match command.replace("/var/lib/dohle", str(node.directory)).split():
             case ["systemctl", "stop", "dohle"]:
                 node.stop()
