@@ -39,6 +39,20 @@ static void retention_by_size(void **state)
     assert_int_equal(rig_read(rig, log, &in, &range), LOG_E_OUT_OF_RANGE);
 }
 
+static void retention_by_size_keeps_the_limit_to_the_byte(void **state)
+{
+    struct rig *rig = *state;
+    rig->config.segment_bytes = 1000;
+    rig->config.retention_ms = -1;
+    rig_fill(rig, rig_log(rig), 35, 100);
+    rig->config.retention_bytes = 2501;
+    retain(rig, 35);
+    assert_int_equal(log_start(rig_log(rig)), 0);
+    rig->config.retention_bytes = 2500;
+    retain(rig, 35);
+    assert_int_equal(log_start(rig_log(rig)), 10);
+}
+
 /* Case 85: all expired, so one empty segment at the end is left. */
 static void retention_by_time(void **state)
 {
@@ -144,6 +158,7 @@ int main(void)
 #define LOG_TEST(name) cmocka_unit_test_setup_teardown(name, rig_open, rig_close)
     const struct CMUnitTest tests[] = {
         LOG_TEST(retention_by_size),
+        LOG_TEST(retention_by_size_keeps_the_limit_to_the_byte),
         LOG_TEST(retention_by_time),
         LOG_TEST(an_unchecked_corrupt_segment_does_not_expire_by_its_index),
         LOG_TEST(retention_of_the_future),
