@@ -498,5 +498,6 @@ struct view cli_read_text(struct cli *cli,
     struct view bytes = cli_read_file(cli, path, limit_bytes, arena);
     if (text_file_is_text(bytes)) return text_file_without_mark(bytes);
     cli_fail(cli, CLI_FAILED, "could not read \"%s\": " TEXT_FILE_PROBLEM, path);
+    if (text_file_is_utf16(bytes)) cli_hint(cli, "convert it with `iconv -f UTF-16 -t UTF-8`");
     return VIEW_NULL;
 }

@@ -528,9 +528,12 @@ static int run(struct cli *cli)
     arena_init(&arena, cli->mem, 0);
     enum cli_exit code = client_config_read(cli, &arena, &config);
     if (code == CLI_OK) code = client_security_open(cli, &config, &arena, &security);
-    const char *servers = cli->word_count > 0 ? cli->words[0] : config.bootstrap;
-    (void)snprintf(first, sizeof(first), "%.*s", (int)strcspn(servers, ","), servers);
-    int result = code == CLI_OK ? diagnose(cli, first, &security, NULL) : (int)code;
+    int result = (int)code;
+    if (code == CLI_OK) {
+        const char *servers = cli->word_count > 0 ? cli->words[0] : config.bootstrap;
+        (void)snprintf(first, sizeof(first), "%.*s", (int)strcspn(servers, ","), servers);
+        result = diagnose(cli, first, &security, NULL);
+    }
     client_security_close(&security);
     arena_free(&arena);
     return result;

@@ -1,5 +1,6 @@
 """Files as Windows saves them, and suggested commands as shells read them."""
 import json
+import re
 import shlex
 import shutil
 import subprocess
@@ -7,7 +8,7 @@ import subprocess
 import pytest
 import sasl
 from certificates import Authority
-from dohle import Node, check_dohle, free_port, run_dohle
+from dohle import ROOT, Node, check_dohle, free_port, run_dohle
 from registry_client import RegistryNode
 from services import base64url, claims
 
@@ -60,3 +61,25 @@ def test_a_shell_reads_a_suggested_command_as_meant(shell):
             command = said[said.rindex("dohle acl add"):]
             done = subprocess.run([shell, "-c", f"dohle() {{ printf %s \"$5\"; }}; {command}"], capture_output=True, check=True)
             assert done.stdout.decode() == f"group:{name}", said
+
+
+def test_the_advice_for_utf16_gives_a_file_that_is_read(tmp_path):
+    path = tmp_path / "saved"
+    with Node() as node:
+        path.write_text(f"bootstrap.servers={node.address}\n", "utf-16")
+        [advice] = re.findall(r"`(.*)`", run_dohle("topic", "list", "-F", path).stderr)
+        path.write_bytes(subprocess.check_output([*advice.split(), path]))
+        check_dohle("topic", "list", "-F", path)
+
+
+def test_no_command_crashes_on_client_settings_that_it_cannot_read(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    commands = re.findall(r"^## dohle (.*)", (ROOT / "docs/reference/commands.md").read_text(), re.MULTILINE)
+    reading = set()
+    for command in commands:
+        for count in range(3):
+            done = run_dohle(*command.split(), "--client-config", "missing", *["1"] * count)
+            assert done.returncode in (1, 2), done
+            if 'could not open "missing"' in done.stderr:
+                reading.add(command)
+    assert {"doctor", "topic create", "produce"} <= reading
