@@ -545,6 +545,7 @@ static void commits(void **state)
     const char *a = stable(rig, NULL);
     assert_int_equal(commit(rig, 1, a, 200), KAFKA_NONE);
     assert_int_equal(commit(rig, 2, a, 300), KAFKA_ILLEGAL_GENERATION);
+    assert_int_equal(commit(rig, 0, a, 300), KAFKA_ILLEGAL_GENERATION);
     assert_int_equal(commit(rig, 1, "x", 300), KAFKA_UNKNOWN_MEMBER_ID);
     assert_int_equal(commit(rig, -1, "", 300), KAFKA_UNKNOWN_MEMBER_ID);
     assert_int_equal(committed(rig), 200);
