@@ -212,6 +212,7 @@ void topic_log_config(const struct node *node, struct view topic, struct log_con
         const struct config_def *def = config_find(CONFIG_TOPIC, own->items[i].name);
         if (def == NULL) continue; /* Stored by another version of Kafka. */
         struct cluster_config_value value = {.value = config_normalize(def, own->items[i].value),
+                                             .source = CLUSTER_SOURCE_TOPIC,
                                              .factor = 1};
         apply_config(out, def, &value);
     }

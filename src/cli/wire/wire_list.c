@@ -58,7 +58,7 @@ static void fill(struct row *row, const struct wire_api *api, struct out *text)
             break;
         case 5: header_versions(text, api, false); break;
         case 6: header_versions(text, api, true); break;
-        case 7: listeners(text, api); break;
+        default: listeners(text, api); break;
         }
         cell(row, column, text);
     }

@@ -238,7 +238,7 @@ void streams_assign(struct engine_heartbeat *h)
     if (h->step->now_ms < streams_group_of(h->group)->delayed_until_ms ||
         !streams_group_configure(h))
         return;
-    struct assignor a = {.arena = h->step->arena, .topology = h->topology};
+    struct assignor a = {.arena = h->step->arena, .topology = h->topology, .role = ROLE_ACTIVE};
     if (!list_members(&a, h->group)) return;
     if (a.topology->ready && list_tasks(&a))
         assign_tasks(&a, engine_group_number(h->group, &streams_group_standby_replicas));

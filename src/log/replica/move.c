@@ -163,27 +163,27 @@ static bool move_decided(const struct log_move *move)
     return move->state >= MOVE_RECORDING;
 }
 
-int logs_move(struct logs *logs, struct log *log, uint32_t index)
+int logs_move(struct logs *logs, struct log *log, uint32_t directory)
 {
-    assert(index < logs->directory_count);
-    struct log_directory *directory = &logs->directories[index];
+    assert(directory < logs->directory_count);
+    struct log_directory *target = &logs->directories[directory];
     struct log_move *move = log->move;
     if (log->state == LOG_DELETED) return LOG_E_DELETED;
     if (!logs_move_name_fits(log->topic, log->partition)) return LOG_E_INVALID;
-    if (directory->error != 0) return directory->error;
+    if (target->error != 0) return target->error;
     if (move != NULL && move_decided(move)) {
-        move->next_directory = index; /* Starts after this one. */
+        move->next_directory = directory; /* Starts after this one. */
         return LOG_OK;
     }
-    if (move != NULL && move->future->directory == directory) return LOG_OK;
+    if (move != NULL && move->future->directory == target) return LOG_OK;
     if (move != NULL) log_move_end(move, LOG_MOVE_ENDED);
-    if (log->directory == directory) return LOG_OK;
+    if (log->directory == target) return LOG_OK;
     if (log->directory->error != 0) return log->directory->error;
     struct log *left = logs_find_future(logs, log->topic, log->partition);
     if (left != NULL && log_job_is_running(left, LOG_JOB_MOVE_TARGET)) return LOG_E_BUSY;
     if (left != NULL) move_remove_future(log, left); /* Left by a failed move. */
-    if (move_begin(log, directory) == NULL) return LOG_E_MEMORY;
-    move_notify(log, LOG_MOVE_BEGUN, index);
+    if (move_begin(log, target) == NULL) return LOG_E_MEMORY;
+    move_notify(log, LOG_MOVE_BEGUN, directory);
     return LOG_OK;
 }
 
