@@ -534,8 +534,7 @@ static int64_t committed(struct rig *rig)
     return offsets_find(rig->groups, VIEW("g"), VIEW("foo"), 0, (struct uuid){{0}}).offset;
 }
 
-/* T109 to T113. */
-static void commits(void **state)
+static void commits(void **state) /* T109 to T113. */
 {
     struct rig *rig = *state;
     assert_int_equal(committed(rig), -1);
