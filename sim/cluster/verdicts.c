@@ -124,13 +124,15 @@ void verdicts_try(struct world *world, struct server *broker, struct chance *cha
     world->counts[COUNT_EARLY_FENCINGS] += early;
     /* The shorter of the simulated sessions can end before the evidence of silence is complete. */
     const struct node *node = trial.witness->base.node->peers[0];
-    bool must =
-        trial.fault == KILL ||
-        (trial.fault == CUT && broker_setting_number(node, "broker.session.timeout.ms") >= 1000);
+    bool may = trial.fault == KILL ||
+               (trial.fault == CUT &&
+                suspicion_proof(image_broker(node->image, broker->id)) == LIVENESS_ANY);
+    bool must = trial.fault == KILL ||
+                (may && broker_setting_number(node, "broker.session.timeout.ms") >= 1000);
     if (must && !early && trial.risks_unclean_election &&
         excuse(world, EXCUSE_UNCLEAN_ELECTION_RISK))
         return;
-    if (early ? trial.fault >= PAUSE : must)
+    if (early ? !may : must)
         history_violation(&world->history, "I23: %s %s, and is %s early", broker->name,
                           fault_names[trial.fault], early ? "fenced" : "not fenced");
 }

@@ -1,7 +1,8 @@
 /* verdicts.h - one fault in a settled cluster, and a check of the controller's verdict on it.
  *
  * A broker that is killed or wholly cut off is fenced early, unless that risks an unclean election.
- * One that is paused, or that one node still reaches or hears, is not. */
+ * One that is paused, that one node still reaches or hears, or that is cut off while it takes
+ * acks=1 writes, is not. */
 #pragma once
 
 #include "sim/cluster/world.h"

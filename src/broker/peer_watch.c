@@ -45,7 +45,11 @@ static void on_peer_event(void *context, enum net_peer_event event)
     struct peer_watch *watch = context;
     switch (event) {
     case NET_PEER_ACCEPTED: note(watch, LINK_EVENT_ACCEPTED); break;
-    case NET_PEER_ENDED: note(watch, LINK_EVENT_ENDED); break;
+    case NET_PEER_ENDED:
+        note(watch, LINK_EVENT_ENDED);
+        watch->due_ms = MIN(watch->due_ms, watch->sent_ms + watch->timeout_ms);
+        break;
+    case NET_PEER_FINISHED: watch->finished_ms = io_now_ms(watch->node->io); break;
     case NET_PEER_REFUSED: note(watch, LINK_EVENT_REFUSED); break;
     case NET_PEER_CLOSED:
         if (watch->gathers_evidence) watch->due_ms = 0;

@@ -12,7 +12,7 @@
 
 struct node;
 
-/* The owner may read all fields, set `done`, and bring `due_ms` forward. */
+/* The owner may read all fields, set `done`, and change `due_ms`. */
 struct peer_watch {
     struct node *node;
     void (*done)(struct peer_watch *watch, const struct net_response *response); /* May be NULL. */
@@ -20,6 +20,7 @@ struct peer_watch {
     bool gathers_evidence; /* Otherwise `link` stays new, and requests are `timeout_ms` apart. */
     int32_t timeout_ms;    /* Of a first attempt to connect. */
     int64_t sent_ms, due_ms;
+    int64_t finished_ms;       /* When the peer last closed a connection in order; 0: never. */
     struct net_client *client; /* NULL until the first request. */
     struct net_call call;
     struct net_client_status before; /* When the call was sent. */

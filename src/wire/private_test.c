@@ -203,8 +203,9 @@ static void replication_values_have_the_released_bytes(void **state)
     check(&wire_private_observed_peer_item, &(struct observed_peer){1, 3}, "00000001 03", "5+");
     check(&wire_private_handover_offer, &(int32_t){2}, "b54e04 00000002", "4+");
     check(&wire_private_failover_report,
-          &(struct failover_report){.min_insync = 2, .silent_id = -1, .silent_ms = 3},
-          "ac4e0c 00000002 ffffffff 00000003", "12+");
+          &(struct failover_report){
+              .min_insync = 2, .silent_id = -1, .silent_ms = 3, .exited_epoch = 4},
+          "ac4e14 00000002 ffffffff 00000003 0000000000000004", "12 20+");
     check(&wire_private_produce_condition,
           &(struct produce_condition){.end_offset = 1, .leader_epoch = 2},
           "be4e0c 0000000000000001 00000002", "12");

@@ -37,6 +37,7 @@ struct cluster_rig {
     int16_t version; /* Of the requests to come. */
     bool forwarded;
     bool fast_failover; /* Brokers register that feature. */
+    bool early_acks;    /* With fast_failover: they register dohle.early.acks instead. */
     bool synced_log;    /* With fast_failover: also those of joint_crash.h. */
     struct view registration_tags;
     struct step step; /* The last one. */
@@ -312,15 +313,16 @@ static inline int16_t rig_register(struct cluster_rig *rig,
                                    uint32_t incarnation,
                                    int64_t *epoch)
 {
-    static struct broker_registration_request_feature features[] = {
+    struct broker_registration_request_feature features[] = {
         {.name = {(const uint8_t *)"metadata.version", 16, 0, 0},                 7, 33},
         {.name = {(const uint8_t *)"group.version", 13, 0, 0},                    0, 1 },
         {.name = {(const uint8_t *)"kraft.version", 13, 0, 0},                    0, 1 },
         {.name = {(const uint8_t *)"eligible.leader.replicas.version", 32, 0, 0}, 0, 1 },
-        {.name = {(const uint8_t *)"dohle.fast.failover", 19, 0, 0},              0, 1 },
+        {.name = {(const uint8_t *)"dohle.fast.failover", 19, 0, 0},              0, 2 },
         {.name = {(const uint8_t *)"dohle.log.comparison", 20, 0, 0},             0, 1 },
         {.name = {(const uint8_t *)"dohle.synced.log", 16, 0, 0},                 0, 1 },
     };
+    if (rig->early_acks) features[4].name = VIEW("dohle.early.acks");
     struct uuid directories[] = {rig_uuid((uint32_t)id), rig_uuid((uint32_t)id + 10)};
     struct broker_registration_request_listener listener = {
         .name = VIEW("PLAINTEXT"), .host = VIEW("h"), .port = 9092};

@@ -14,6 +14,8 @@
 #define RECONNECT_US   10000000
 #define ROUND_US       1500000
 #define LOOKUP_MS      8000U
+/* ROUND_IN_SESSION of an outage, after which the nodes need some seconds to find each other. */
+#define OUTAGE_ROUND_US 2000000
 
 /* A short fault ends after ROUND_IN_SESSION. */
 enum { ROUND_BEFORE, ROUND_AT_ONCE, ROUND_IN_SESSION, ROUND_AFTER_SESSION, ROUND_AFTER_LAG };
@@ -36,12 +38,22 @@ enum alarm {
     ALARM_RESET_LINK,
     ALARM_PAUSE,
     ALARM_LOST_QUORUM, /* The processes of most voters are killed. */
+    /* Outages: between the suspect and all other nodes, while the clients still reach it. */
+    ALARM_CUT_OFF,
+    ALARM_FIREWALL, /* It resets connections and refuses new ones, as a crash would. */
     ALARMS
 };
 
-static const char *const alarm_names[ALARMS] = {
-    "slow lookups", "failing lookups", "refused connects", "blocked broker port", "cut link",
-    "reset link",   "pause",           "lost quorum"};
+static const char *const alarm_names[ALARMS] = {"slow lookups",
+                                                "failing lookups",
+                                                "refused connects",
+                                                "blocked broker port",
+                                                "cut link",
+                                                "reset link",
+                                                "pause",
+                                                "lost quorum",
+                                                "cut off",
+                                                "firewall"};
 
 struct script {
     struct world *world;
@@ -49,6 +61,7 @@ struct script {
     enum alarm alarm;
     uint32_t last_round;
     bool restarts_follower;
+    bool begins_with_acks_all; /* The first acks=1 write follows the beginning of the fault. */
     struct server *suspect, *follower;         /* The first two brokers of the rounds. */
     struct server *controller;                 /* The active one, when the fault begins. */
     struct server *link_end;                   /* The follower or the controller. */
@@ -80,6 +93,11 @@ void false_alarms_configure(const struct world *world, struct cluster *base)
 }
 
 /* ---- the seed's choices ---------------------------------------------------------------------- */
+
+static bool is_outage(const struct script *script)
+{
+    return script->alarm == ALARM_CUT_OFF || script->alarm == ALARM_FIREWALL;
+}
 
 /* Either run may have elected any voter, so all voters must have the same roles. */
 static void choose_nodes(struct script *script, struct chance *chance)
@@ -113,17 +131,19 @@ static void choose(struct script *script, struct chance *chance)
         chance_percent(chance, 35) ? 2 : (uint32_t)world->replication_factor;
     script->rounds.partition_count = ROUNDS_UNREPLICATED + chance_percent(chance, 50);
     choose_nodes(script, chance);
+    script->begins_with_acks_all = is_outage(script) && chance_percent(chance, 40);
+    if (is_outage(script) && chance_percent(chance, 50)) script->last_round = ROUND_IN_SESSION;
     /* The controller's restart could make the suspect its successor, which choose_nodes() avoids.
      */
     if (script->alarm == ALARM_REFUSED_CONNECTS && script->follower == script->controller)
         script->restarts_follower = false;
     world_trace(world,
                 "fault: %s until round %u; suspect %s, follower %s%s, controller %s, link to %s, "
-                "%u replicas, min.insync.replicas=%u",
+                "%u replicas, min.insync.replicas=%u%s",
                 alarm_names[script->alarm], script->last_round, script->suspect->name,
                 script->follower->name, script->restarts_follower ? " (restarts)" : "",
                 script->controller->name, script->link_end->name, script->rounds.replica_count,
-                min_insync(world));
+                min_insync(world), script->begins_with_acks_all ? ", no acks=1 write before" : "");
 }
 
 /* ---- the fault ------------------------------------------------------------------------------- */
@@ -136,6 +156,7 @@ static void set_network(const struct script *script, struct sim_node *peer, int6
     switch (script->alarm) {
     case ALARM_BLOCKED_PORT: sim_link_port(peer, suspect, WORLD_BROKER_PORT, healthy); return;
     case ALARM_CUT_LINK:
+    case ALARM_CUT_OFF:
         sim_link(peer, suspect, healthy);
         sim_link(suspect, peer, healthy);
         return;
@@ -143,7 +164,7 @@ static void set_network(const struct script *script, struct sim_node *peer, int6
     case ALARM_FAILING_LOOKUPS: sim_dns_set(suspect, healthy ? script->suspect->name : ""); break;
     case ALARM_REFUSED_CONNECTS: sim_middlebox_refuse(peer, suspect, until_us); break;
     default:
-        assert(script->alarm == ALARM_RESET_LINK);
+        assert(script->alarm == ALARM_RESET_LINK || script->alarm == ALARM_FIREWALL);
         sim_middlebox_refuse(peer, suspect, until_us);
         sim_middlebox_refuse(suspect, peer, until_us);
     }
@@ -162,7 +183,7 @@ static void set_fault(const struct script *script, int64_t until_us)
     world_trace(world, "fault: it %s", until_us > 0 ? "begins" : "ends");
     if (is_link_fault(script)) {
         set_network(script, script->link_end->base.machine, until_us);
-    } else if (script->alarm <= ALARM_BLOCKED_PORT) {
+    } else if (script->alarm <= ALARM_BLOCKED_PORT || is_outage(script)) {
         for (uint32_t i = 0; i < world->server_count; i++)
             if (&world->servers[i] != script->suspect)
                 set_network(script, world->servers[i].base.machine, until_us);
@@ -187,14 +208,21 @@ static void restart_follower(struct script *script)
     script->follower->absent_us = script->follower->start_us = 0;
 }
 
+static int64_t round_time_us(const struct script *script, uint32_t round)
+{
+    return is_outage(script) && round == ROUND_IN_SESSION ? OUTAGE_ROUND_US : round_us[round];
+}
+
 static void write_during_fault(struct script *script)
 {
     struct world *world = script->world;
     int64_t begin_us = sim_now_us(world->sim);
-    int64_t end_us = begin_us + round_us[script->last_round] + ROUND_US;
+    int64_t end_us = begin_us + round_time_us(script, script->last_round) + ROUND_US;
     set_fault(script, end_us);
+    script->rounds.acks_all_only = false;
     while (script->rounds.count <= script->last_round) {
-        world_pass(world, begin_us + round_us[script->rounds.count] - sim_now_us(world->sim));
+        world_pass(world,
+                   begin_us + round_time_us(script, script->rounds.count) - sim_now_us(world->sim));
         rounds_write(world, &script->rounds);
     }
     world_pass(world, end_us - sim_now_us(world->sim));
@@ -207,10 +235,13 @@ static void check_records(const struct script *script)
 {
     struct world *world = script->world;
     struct history *history = &world->history;
-    if (world->lost != 0 && !is_link_fault(script))
+    bool may_end_session =
+        is_link_fault(script) || (is_outage(script) && script->last_round > ROUND_IN_SESSION);
+    if (world->lost != 0 && !may_end_session)
         history_violation(history, "acks=1 records of a healthy leader are lost (%s)",
                           alarm_names[script->alarm]);
-    if (world->lost >= rounds_bit(ROUND_AFTER_LAG, 0) && script->alarm == ALARM_CUT_LINK &&
+    if (world->lost >= rounds_bit(ROUND_AFTER_LAG, 0) &&
+        (script->alarm == ALARM_CUT_LINK || script->alarm == ALARM_CUT_OFF) &&
         !world->features[FEATURE_NO_FAST_FAILOVER])
         history_violation(history, "a broker acknowledges records long after it was replaced");
     if ((world->unavailable & (rounds_bit(ROUND_AT_ONCE, 0) - 1)) != 0)
@@ -245,6 +276,7 @@ void false_alarms_run(struct world *world)
     choose(&script, &chance);
     rounds_begin(world, &script.rounds);
     world_pass(world, SETTLE_US);
+    script.rounds.acks_all_only = script.begins_with_acks_all;
     rounds_write(world, &script.rounds);
     world_pass(world, ROUND_US + chance_below(&chance, SETTLE_US));
     if (script.restarts_follower) restart_follower(&script);
@@ -256,4 +288,6 @@ void false_alarms_run(struct world *world)
     rounds_find_lost(world, &script.rounds);
     check_records(&script);
     check_handover(&script);
+    /* A broker that no node answers holds acks=1 writes, so only the losses are compared. */
+    if (is_outage(&script)) world->unavailable = 0;
 }

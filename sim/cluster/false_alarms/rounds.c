@@ -85,12 +85,8 @@ void rounds_begin(struct world *world, struct rounds *rounds)
     for (uint32_t i = 0; i < rounds->partition_count; i++) {
         struct round_writer *writer = rounds->writers[i] = actor_new(world, &kind);
         writer->rounds = rounds;
-        writer->batch = (struct calls_batch){.log = i,
-                                             .first.producer = world->producer_count++,
-                                             .count = 1,
-                                             .producer_id = -1,
-                                             .leader_only = i != ROUNDS_LEADS_ACKS_ALL &&
-                                                            i != ROUNDS_FOLLOWS_ACKS_ALL};
+        writer->batch = (struct calls_batch){
+            .log = i, .first.producer = world->producer_count++, .count = 1, .producer_id = -1};
         writer->replica_count = rounds->replica_count;
         memcpy(writer->replicas, rounds->brokers, sizeof(writer->replicas));
         if (i == ROUNDS_UNREPLICATED) {
@@ -115,6 +111,8 @@ void rounds_write(struct world *world, struct rounds *rounds)
         writer->state = WRITER_WRITING;
         writer->attempts = 0;
         writer->batch.first.number = round;
+        writer->batch.leader_only =
+            !rounds->acks_all_only && i != ROUNDS_LEADS_ACKS_ALL && i != ROUNDS_FOLLOWS_ACKS_ALL;
         writer->offsets[round] = -1;
         writer->actor.finished = false;
     }

@@ -23,6 +23,7 @@ struct rounds {
     uint32_t replica_count;   /* At least two. The first brokers have them. */
     uint32_t partition_count; /* With or without the last. */
     uint32_t count;           /* Of the rounds so far. */
+    bool acks_all_only;       /* In the next round, for all partitions. */
     struct round_writer *writers[ROUNDS_PARTITIONS]; /* The world owns them. */
 };
 

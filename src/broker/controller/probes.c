@@ -23,12 +23,13 @@ enum probe_state {
     PROBE_CHECKING,
 };
 
-/* Of one registration. A broker that changes its listeners registers again. */
+/* Of one broker epoch, and one set of listeners. */
 struct probe {
     struct map_node node;
     struct controller *c;
     int32_t id;
-    int64_t epoch, register_offset;
+    int64_t epoch;
+    uint64_t endpoints_hash;
     enum probe_state state;
     int64_t due_ms; /* The timeout of the attempt in progress, or the earliest time for the next. */
     uint32_t searches;
@@ -218,6 +219,14 @@ bool probes_have_reached(const struct controller *c, int32_t id, const char *hos
 
 /* ---- all brokers ----------------------------------------------------------------------------- */
 
+static uint64_t hash_endpoints(const struct image_node *broker)
+{
+    uint64_t hash = 0;
+    for (uint32_t i = 0; i < broker->endpoint_count; i++)
+        hash = map_hash(hash + broker->endpoints[i].port, broker->endpoints[i].host);
+    return hash;
+}
+
 /* NULL without memory. The broker's crash then waits for its session. */
 static struct probe *add(struct controller *c, const struct image_node *broker)
 {
@@ -226,7 +235,7 @@ static struct probe *add(struct controller *c, const struct image_node *broker)
     probe->c = c;
     probe->id = broker->id;
     probe->epoch = broker->epoch;
-    probe->register_offset = broker->register_offset;
+    probe->endpoints_hash = hash_endpoints(broker);
     probe->logged_mistakes = suspicion_view(c->cluster, broker->id).mistakes;
     probe->node.key = view_of(&probe->id, sizeof(probe->id));
     return map_insert(&c->probes, &probe->node) ? probe
@@ -240,7 +249,9 @@ static void remove_outdated(struct controller *c)
         const struct image_node *broker =
             c->probing ? image_broker(c->node->image, probe->id) : NULL;
         node = map_next(&c->probes, node);
-        if (broker != NULL && broker->register_offset == probe->register_offset) continue;
+        if (broker != NULL && broker->epoch == probe->epoch &&
+            hash_endpoints(broker) == probe->endpoints_hash)
+            continue;
         io_connector_cancel(&probe->connector);
         map_remove(&c->probes, &probe->node);
         mem_put(c->node->mem, probe, sizeof(*probe));

@@ -120,6 +120,8 @@ static void text_registration(struct out *out, const struct told *told)
                told->load.leader, told->load.isr, told->load.elr);
     if (takes_no_replicas(broker))
         out_text(out, "  excluded from replica placement: its log directories are cordoned\n");
+    if (suspicion_proof(broker) == LIVENESS_EXIT)
+        out_text(out, "  takes acks=1 or acks=0 writes, so only a crash ends its session early\n");
 }
 
 static void text_session(struct out *out, const struct told *told)

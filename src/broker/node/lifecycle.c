@@ -52,7 +52,8 @@ struct lifecycle {
     uint8_t registration_tags[STORED_METADATA_TAGS_BYTES];
     uint8_t heartbeat_tags[2 * REACHABILITY_TAGS_BYTES + FAILOVER_REPORT_TAGS_BYTES];
     uint32_t online_at_start;
-    int64_t watch_ms;         /* When the other shards are next asked to respond. */
+    uint32_t registered_directories; /* In the last registration. */
+    int64_t watch_ms;                /* When the other shards are next asked to respond. */
     int32_t reported_epoch;   /* The quorum's, at the last heartbeat to this node's controller. */
     int16_t registered_level; /* The metadata.version at the last registration. */
     bool began_as_sole_voter; /* If it became one later, the previous leader may still respond. */
@@ -114,9 +115,12 @@ static void fill_features(struct lifecycle *life)
     if (!life->node->options.ack_replicated)
         life->features[count++] = (struct broker_registration_request_feature){
             .name = VIEW(SYNCED_LOG_FEATURE), .max_supported_version = 1};
-    if (life->fast_failover)
+    if (broker_lifecycle_asks_for_early_acks(&life->machine))
         life->features[count++] = (struct broker_registration_request_feature){
-            .name = VIEW(FAST_FAILOVER_FEATURE), .max_supported_version = 1};
+            .name = VIEW(EARLY_ACKS_FEATURE), .max_supported_version = 1};
+    else if (life->fast_failover)
+        life->features[count++] = (struct broker_registration_request_feature){
+            .name = VIEW(FAST_FAILOVER_FEATURE), .max_supported_version = FAST_FAILOVER_LEVEL};
     if (life->fast_failover && life->registration.listeners.count > 1)
         life->features[count++] = (struct broker_registration_request_feature){
             .name = view_of_string(life->inter_broker_feature), .max_supported_version = 1};
@@ -254,9 +258,13 @@ static void send_registration(struct lifecycle *life)
     struct node *node = life->node;
     fill_listeners(life);
     fill_features(life);
+    /* Only a heartbeat makes the controller move the leaders out of a failed directory. */
+    uint32_t unreported = life->registered_directories & ~life->machine.offline_delivered;
+    life->registered_directories =
+        directory_sets(node).online | (life->machine.epoch >= 0 ? unreported : 0);
     life->registration.log_dirs.items = life->directories;
     life->registration.log_dirs.count =
-        directory_ids(node, directory_sets(node).online, life->directories);
+        directory_ids(node, life->registered_directories, life->directories);
     life->registration.tags =
         stored_metadata_write(node->process->disk_metadata_end, life->registration_tags);
     life->registered_level = image_metadata_version(node->image);
@@ -288,7 +296,8 @@ static void send_heartbeat(struct lifecycle *life)
     if (out->tags.size > 0) {
         struct failover_report failover = {
             .min_insync = (int32_t)broker_setting_number(node, "min.insync.replicas"),
-            .silent_id = -1};
+            .silent_id = -1,
+            .exited_epoch = report->exited_epoch};
         out->tags.size +=
             failover_report_write(&failover, life->heartbeat_tags + out->tags.size).size;
         out->tags.size +=
@@ -353,6 +362,18 @@ static bool is_needed_voter(const struct node *node)
     return false;
 }
 
+/* A voter that has not registered may run Dohle. */
+static bool some_voter_may_fence_early(const struct node *node)
+{
+    uint32_t count = 0;
+    const struct quorum_voter *voters = quorum_voters(raft_quorum(node->process->raft), &count);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct image_node *controller = image_controller(node->image, voters[i].id);
+        if (controller == NULL || suspicion_supported(controller)) return true;
+    }
+    return count == 0;
+}
+
 /* A new controller needs every broker's evidence, also that of its own node. */
 static bool owes_heartbeat(const struct lifecycle *life)
 {
@@ -375,6 +396,9 @@ static struct broker_facts gather_facts(const struct lifecycle *life)
         .steps_aside = aside_wants_fence(node) || fault_inject_wants_fence(node),
         .sessionless = raft_sole_voter(node->process->raft),
         .needed_voter = is_needed_voter(node),
+        .may_be_fenced_early = life->fast_failover && some_voter_may_fence_early(node),
+        .wants_early_acks = early_acks_are_wanted(life->node),
+        .has_early_acks = lifecycle_registered(node) && suspicion_proof(self) == LIVENESS_EXIT,
         .peer_unfenced = peers.unfenced,
         .rank = peers.lower,
         .blocked_ms = longest_blocked_ms(node),
@@ -418,12 +442,14 @@ int64_t lifecycle_turn(struct node *node)
     struct broker_facts facts = gather_facts(life);
     int64_t probe_ms = peer_probes_turn(&life->probes, &facts);
     switch (broker_lifecycle_poll(&life->machine, &facts)) {
-    case BROKER_SEND_REGISTRATION: send_registration(life); break;
+    case BROKER_SEND_REGISTRATION:
+    case BROKER_SEND_AMENDMENT: send_registration(life); break;
     case BROKER_SEND_HEARTBEAT: send_heartbeat(life); break;
     case BROKER_SEND_NOTHING: break;
     }
     isolation_set(node, life->machine.isolation, &facts.reachability, facts.peers.reports_fenced);
     isolation_set_suspicion(node, life->machine.may_be_replaced);
+    early_acks_publish(node, &life->machine);
     if (life->machine.blocked && !was_blocked)
         say(node->say, SAY_WARN, SAY_IN_BROKER,
             "a shard has been blocked for %lld ms; asking to be fenced until it responds",

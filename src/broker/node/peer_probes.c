@@ -15,6 +15,9 @@
 #define SILENT_TIMEOUTS INT64_C(3)
 #define RETRY_MS        100 /* After a lack of memory. */
 #define START_MS        10000
+#define IDLE_TIMEOUTS                                                                              \
+    INT64_C(5) /* Between two requests, lest a firewall forget the connection.                     \
+                */
 
 struct probe {
     struct list link;
@@ -30,7 +33,8 @@ struct probe {
     int64_t metadata_offset; /* The peer's, if the last response told it; otherwise 0. */
     int64_t created_ms;
     int64_t silent_since_ms; /* When the first call that has timed out was sent; 0: none has. */
-    struct peer_watch watch;
+    int64_t running_ms;      /* When the last call that got a response was sent. */
+    struct peer_watch watch, idle;
 };
 
 void peer_probes_init(struct peer_probes *probes,
@@ -45,6 +49,7 @@ void peer_probes_init(struct peer_probes *probes,
 static void probe_free(struct probe *probe)
 {
     peer_watch_close(&probe->watch);
+    peer_watch_close(&probe->idle);
     list_remove(&probe->link);
     probe->probes->count--;
     mem_put(probe->probes->node->mem, probe, sizeof(*probe));
@@ -149,6 +154,7 @@ static void probe_done(struct peer_watch *watch, const struct net_response *resp
     if (state == PEER_REACHED && probe->state >= PEER_REFUSING)
         say(node->say, SAY_INFO, SAY_IN_BROKER, "broker %d is reachable again", probe->id);
     probe->state = state;
+    if (response->status == NET_CALL_OK) probe->running_ms = watch->sent_ms;
     note_silence(probe, response->status);
     if (watch->before.connected || response->status == NET_CALL_OK)
         probe->timed_out = response->status == NET_CALL_TIMED_OUT;
@@ -185,6 +191,32 @@ static void probe_send(struct probe *probe)
     peer_watch_send(&probe->watch,
                     at == NULL ? NULL : &(struct net_endpoint){at->host, at->port, at->name},
                     should_ask_for_metadata(probe) ? PEER_METADATA : PEER_API_VERSIONS);
+}
+
+static void idle_done(struct peer_watch *idle, const struct net_response *response)
+{
+    if (response->status == NET_CALL_OK)
+        idle->due_ms = idle->sent_ms + IDLE_TIMEOUTS * idle->timeout_ms;
+}
+
+/* Returns when to call it again. */
+static int64_t keep_idle_connection(struct probe *probe)
+{
+    if (probe->watch.link.state != LINK_STANDING || probe->watch.link.pending_until_ms != 0)
+        return INT64_MAX;
+    if (peer_watch_is_due(&probe->idle)) {
+        struct net_endpoint to = net_client_status(probe->watch.client).endpoint;
+        peer_watch_send(&probe->idle, &to, PEER_API_VERSIONS);
+    }
+    return peer_watch_turn(&probe->idle);
+}
+
+/* A running broker closes connections too, but then it responds to the next probe. */
+static bool has_exited(const struct probe *probe)
+{
+    int64_t finished_ms = MAX(probe->watch.finished_ms, probe->idle.finished_ms);
+    return finished_ms > 0 && finished_ms >= probe->running_ms &&
+           liveness_link_evidence(&probe->watch.link) >= PEER_REFUSING;
 }
 
 /* ---- all of them ----------------------------------------------------------------------------- */
@@ -226,6 +258,8 @@ static bool follow_image(struct peer_probes *probes)
                                 .created_ms = io_now_ms(node->io)};
         peer_watch_init(&probe->watch, node, suspicion_supported(broker));
         probe->watch.done = probe_done;
+        peer_watch_init(&probe->idle, node, false);
+        probe->idle.done = idle_done;
         list_add_before(probe->active ? probes->all.next : &probes->all, &probe->link);
         probes->count++;
     }
@@ -245,11 +279,14 @@ static enum peer_state reported_state(const struct probe *probe, int64_t now_ms)
     return PEER_SILENT;
 }
 
-/* None will come for a broker that is only slow, and accepts connections. */
+/* None will come for a broker that is only slow, or whose silence does not count. */
 static bool awaits_verdict(const struct probe *probe, int64_t now_ms)
 {
     const struct liveness_link *link = &probe->watch.link;
-    return now_ms < link->pending_until_ms && !(probe->timed_out && link->state == LINK_STANDING);
+    if (now_ms >= link->pending_until_ms) return false;
+    if (!probe->timed_out) return true;
+    return link->state != LINK_STANDING &&
+           suspicion_proof(image_broker(probe->probes->node->image, probe->id)) == LIVENESS_ANY;
 }
 
 /* That points to the network. Connections recover from an outage one by one, so the last peer would
@@ -277,10 +314,12 @@ int64_t peer_probes_turn(struct peer_probes *probes, struct broker_facts *facts)
         reachability_add(&facts->reachability, probe->id, state);
         if (!probe->active) continue;
         next_ms = sooner_ms(next_ms, peer_watch_turn(&probe->watch));
+        next_ms = sooner_ms(next_ms, keep_idle_connection(probe));
         if (is_outage) liveness_link_discard_silence(&probe->watch.link);
         if (probe->watch.gathers_evidence)
             reachability_add(&facts->evidence, probe->id,
                              liveness_link_evidence(&probe->watch.link));
+        if (has_exited(probe)) facts->exited_epoch = probe->epoch;
         probe->reports_fenced &= probes->life->session_in_doubt;
         if (awaits_verdict(probe, facts->now_ms)) suspect_id = probe->id;
         facts->peers.count++;

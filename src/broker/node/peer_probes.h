@@ -3,6 +3,9 @@
  * It has a `struct peer_watch` for each active broker. Only a new connection can fail a probe,
  * because an old one may have been lost by a firewall.
  *
+ * A second connection is almost always idle, and tells a crash from a firewall. The kernel closes a
+ * process's connection in order only if it has no unread input, and a firewall never does.
+ *
  * Thread: the first shard's. */
 #pragma once
 
@@ -27,6 +30,6 @@ void peer_probes_init(struct peer_probes *probes,
 /* Closes the connections. Must precede shard_close(). */
 void peer_probes_close(struct peer_probes *probes);
 
-/* Sends the probes that are due, and fills in `reachability`, `evidence` and `peers` of the facts.
+/* Sends the probes that are due, and fills in what the facts say about the other brokers.
  * Returns when to call it again, on the monotonic clock. A result calls process_wake_metadata(). */
 int64_t peer_probes_turn(struct peer_probes *probes, struct broker_facts *facts);

@@ -246,9 +246,9 @@ static void produce_appended(struct produce_part *part,
         counts.produced_records = (uint64_t)(appended->offset_end - appended->offset_first);
     }
     traffic_count(&part->produce->node->replicas->traffic, part->wait.replica->topic_id, counts);
-    part->needs_followers =
-        part->produce->acks == -1 ||
-        (part->produce->acks == 1 && isolation_needs_followers(part->wait.replica));
+    /* An acks=0 write cannot wait, but it too makes the broker register for early acks. */
+    part->needs_followers = part->produce->acks == -1 ||
+                            (early_acks_must_wait(part->wait.replica) && part->produce->acks == 1);
     if (!part->needs_followers)
         partition_acknowledge_early(part->wait.replica->state, appended->offset_end);
     part->out->error_code = KAFKA_NONE;
@@ -361,11 +361,10 @@ static bool produce_must_move(const struct produce_part *part, const struct repl
     return part->has_sequence ? isolation_refuses(replica) : isolation_knows_successor(replica);
 }
 
-/* An acks=1 write waits for the followers only while this broker may have been replaced. */
+/* An acks=1 write waits for the followers only while a new leader could lose it. */
 static void produce_end_hold(struct produce_part *part, struct replica *replica)
 {
-    if (!part->needs_followers || part->produce->acks != 1 || isolation_needs_followers(replica))
-        return;
+    if (!part->needs_followers || part->produce->acks != 1 || early_acks_must_wait(replica)) return;
     const struct image_partition *state = replica_metadata(replica);
     if (state == NULL || state->leader != replica->node->options.node_id ||
         state->leader_epoch != partition_leader_epoch(replica->state))

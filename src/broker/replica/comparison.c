@@ -262,7 +262,7 @@ static struct log_peer peer_before_asking(const struct node *node,
     struct log_peer peer = {.id = id, .state = LOG_PEER_SILENT};
     if (!log_comparison_supported(node->image, id))
         peer.state = LOG_PEER_UNUSABLE;
-    else if (broker->fenced && broker->register_offset >= node->process->disk_metadata_end)
+    else if (broker->fenced && broker->epoch >= node->process->disk_metadata_end)
         peer.state = LOG_PEER_STARTING;
     peer.electable =
         image_broker_active(node->image, id) && image_replica_online(node->image, state, id);

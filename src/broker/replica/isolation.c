@@ -51,18 +51,27 @@ void isolation_set_suspicion(struct node *first, bool may_be_replaced)
         may_be_replaced
             ? "no other node responds; acks=1 writes wait for the followers, because this broker may have been replaced"
             : "acks=1 writes no longer wait for the followers");
+    isolation_require_metadata(first);
+    for (uint32_t shard = 0; shard < first->count; shard++)
+        first->process->peers[shard]->replicas->isolation.may_be_replaced = may_be_replaced;
+    if (!may_be_replaced) isolation_wake_shards(first);
+}
+
+void isolation_require_metadata(struct node *first)
+{
+    for (uint32_t shard = 0; shard < first->count; shard++)
+        first->process->peers[shard]->replicas->isolation.cleared_offset = first->image_offset;
+}
+
+void isolation_wake_shards(struct node *first)
+{
     for (uint32_t shard = 0; shard < first->count; shard++) {
         struct node *node = first->process->peers[shard];
-        struct isolation *isolation = &node->replicas->isolation;
-        isolation->cleared_offset = first->image_offset;
-        isolation->may_be_replaced = may_be_replaced;
-        if (may_be_replaced) continue;
-        isolation->changed = true;
+        node->replicas->isolation.changed = true;
         io_wake(node->io);
     }
 }
 
-/* Another shard may not have the metadata yet that has ended the suspicion. */
 static bool is_behind(const struct node *node)
 {
     return node->image_offset < node->replicas->isolation.cleared_offset;

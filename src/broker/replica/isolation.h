@@ -18,8 +18,8 @@ struct isolation {
     _Atomic int32_t silent_ids[REACHABILITY_PEERS_MAX]; /* -1: unused. */
     _Atomic bool is_fenced;                             /* As a peer has reported. */
     _Atomic bool may_be_replaced;                       /* See struct broker_lifecycle. */
-    _Atomic int64_t cleared_offset; /* The first shard's image_offset when that last ended. */
-    _Atomic bool changed;           /* isolation_turn() is due. */
+    _Atomic int64_t cleared_offset;                     /* See isolation_require_metadata(). */
+    _Atomic bool changed;                               /* isolation_turn() is due. */
 };
 
 /* Tells all shards, and logs a change of the level. First shard only. */
@@ -28,8 +28,15 @@ void isolation_set(struct node *first,
                    const struct reachability *peers,
                    bool reports_fenced);
 
-/* The same for the suspicion that the broker was fenced early, which precedes an isolation. */
+/* The same for the suspicion that the broker was replaced, which precedes an isolation. */
 void isolation_set_suspicion(struct node *first, bool may_be_replaced);
+
+/* A shard needs the followers until it has the metadata that the first one has now. Otherwise it
+ * might not know that the broker was replaced. First shard only. */
+void isolation_require_metadata(struct node *first);
+
+/* Makes isolation_turn() due on all shards. First shard only. */
+void isolation_wake_shards(struct node *first);
 
 /* Whether an acks=1 write must wait for the followers, because a new leader would truncate it. */
 bool isolation_needs_followers(const struct replica *replica);

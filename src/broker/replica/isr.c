@@ -261,6 +261,7 @@ static bool add_proposal(struct alter *alter, struct replica *replica)
     int32_t min_insync = replica_min_insync(replica);
     if (partition_may_hand_over(replica->state, min_insync) && fast_failover_enabled(replica->node))
         part->tags = handover_offer_write(min_insync, tags);
+    if (part->tags.size > 0) partition_offer_handover(replica->state);
     part->leader_epoch = partition_leader_epoch(replica->state);
     part->partition_epoch = partition_epoch(replica->state);
     for (uint32_t i = 0; i < count; i++) {

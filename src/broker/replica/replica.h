@@ -15,6 +15,7 @@
 #include "broker/replica/assignments.h"
 #include "broker/replica/comparison.h"
 #include "broker/replica/damage.h"
+#include "broker/replica/early_acks.h"
 #include "broker/replica/isolation.h"
 #include "broker/replica/isr.h"
 #include "broker/replica/repair.h"
@@ -143,6 +144,7 @@ struct replicas {
     struct isr_changes isr;
     struct assignments assignments;
     struct aside aside;
+    struct early_acks early_acks;
     struct isolation isolation;
     struct throttles throttles;
     struct traffic traffic;

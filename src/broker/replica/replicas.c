@@ -397,6 +397,8 @@ int64_t replicas_turn(struct node *node)
     next_ms = sooner_ms(next_ms, recopy_turn(node));
     if (replicas->isolation.changed && isolation_turn(node))
         next_ms = 0; /* The logs wake the waits in their next turn. */
+    if (replicas->early_acks.linger_ms > 0 || replicas->early_acks.users_changed)
+        next_ms = sooner_ms(next_ms, early_acks_turn(node));
     if (replicas->aside.active || replicas->aside.changes_seen != disks_changes(node))
         next_ms = sooner_ms(next_ms, aside_turn(node));
     if (image_leaderless(node->image) > 0) next_ms = sooner_ms(next_ms, comparisons_turn(node));

@@ -477,6 +477,7 @@ static bool cluster_begin_sessions(struct cluster *cluster, int64_t now_ms)
 {
     cluster->active = true; /* For cluster_contact(). */
     cluster->activated_ms = now_ms;
+    cluster->timed_out_ms = 0;
     cluster->session_check_ms = cluster->suspicion_check_ms = INT64_MAX;
     cluster->fast_failover = cluster_static_flag(cluster, VIEW("dohle.fast.failover.enable"));
     wheel_init(&cluster->sessions, now_ms);

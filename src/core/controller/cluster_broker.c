@@ -249,6 +249,14 @@ static int64_t register_add_record(struct cluster *cluster,
         record->log_dirs.items = in->log_dirs.items;
         record->log_dirs.count = in->log_dirs.count;
     }
+    /* Kafka drops them until the next heartbeat, but these brokers register again routinely. */
+    if (kept != NULL && kept->cordoned_count > 0 && suspicion_supported(kept)) {
+        struct view ids = view_of(kept->cordoned, kept->cordoned_count * sizeof(struct uuid));
+        record->cordoned_log_dirs.items = step_get(step, ids.size);
+        if (record->cordoned_log_dirs.items == NULL) return -1;
+        memcpy(record->cordoned_log_dirs.items, ids.data, ids.size);
+        record->cordoned_log_dirs.count = (int32_t)kept->cordoned_count;
+    }
     if (!register_copy_endpoints(step, in, record) || !register_copy_features(step, in, record) ||
         step->arena->failed)
         return -1;

@@ -26,6 +26,7 @@ struct cluster_soft {
     struct reachability reachability; /* From its last heartbeat. */
     int32_t min_insync;               /* The same; 0: unknown. See failover_report.h. */
     struct reachability evidence;     /* The same. */
+    int64_t exited_epoch;             /* The same; 0: none. */
 };
 
 enum heartbeat_connection { HEARTBEAT_AWAITED, HEARTBEAT_CONNECTED, HEARTBEAT_CLOSED };
@@ -69,6 +70,7 @@ struct cluster {
     struct cluster_contact *ending;
     struct uuid own_incarnation; /* Of this process's broker; zero until it has one. */
     int64_t activated_ms;
+    int64_t timed_out_ms; /* When timeouts alone would have activated it; 0: unknown. */
     bool active;
     bool fast_failover;    /* dohle.fast.failover.enable; set at the activation. */
     bool elect_due;        /* Leaderless partitions are left over from an unfencing. */

@@ -12,11 +12,24 @@
 #define DOUBLINGS_MAX       6U
 #define FORGIVEN_SESSIONS   100 /* So long without a mistake undoes one doubling. */
 
-bool suspicion_supported(const struct image_node *node)
+/* -1: the node has not registered the feature. */
+static int16_t level_of(const struct image_node *node, const char *feature)
 {
     for (uint32_t i = 0; node != NULL && i < node->feature_count; i++)
-        if (view_is(node->features[i].name, FAST_FAILOVER_FEATURE)) return true;
-    return false;
+        if (view_is(node->features[i].name, feature)) return node->features[i].max;
+    return -1;
+}
+
+bool suspicion_supported(const struct image_node *node)
+{
+    return level_of(node, FAST_FAILOVER_FEATURE) >= 0 || level_of(node, EARLY_ACKS_FEATURE) >= 0;
+}
+
+enum liveness_proof suspicion_proof(const struct image_node *broker)
+{
+    if (level_of(broker, EARLY_ACKS_FEATURE) >= 0) return LIVENESS_EXIT;
+    int16_t level = level_of(broker, FAST_FAILOVER_FEATURE);
+    return level >= 0 && level < FAST_FAILOVER_LEVEL ? LIVENESS_REFUSAL : LIVENESS_ANY;
 }
 
 /* The session of a broker in another process, or NULL. `broker` may be NULL. */
@@ -186,31 +199,43 @@ void suspicion_same_host(struct cluster *cluster, int32_t id, struct uuid incarn
     if (contact != NULL) contact->suspicion.same_host = incarnation;
 }
 
+static void restart_session(struct cluster *cluster, struct cluster_contact *contact, int64_t at_ms)
+{
+    contact->contact_ms = at_ms;
+    wheel_cancel(&cluster->sessions, &contact->session);
+    cluster_session_set(cluster, contact);
+}
+
 void suspicion_silent_since(struct cluster *cluster, int32_t id, int64_t heard_ms, int64_t now_ms)
 {
+    int64_t session_ms = cluster->options.session_timeout_ms;
+    int64_t timeout_ms = cluster_static_number(cluster, VIEW("controller.quorum.fetch.timeout.ms"));
+    if (id >= 0) cluster->timed_out_ms = MAX(now_ms, heard_ms + MIN(timeout_ms, session_ms));
     struct cluster_contact *contact = session_of(cluster, image_broker(cluster->image, id));
     if (contact == NULL) return;
     assert(contact->connection_id == 0);
-    int64_t session_ms = cluster->options.session_timeout_ms;
     int64_t since_ms = MAX(heard_ms, now_ms - session_ms + session_ms / GRACE_FRACTION);
-    contact->contact_ms = MIN(contact->contact_ms, since_ms);
-    wheel_cancel(&cluster->sessions, &contact->session);
-    cluster_session_set(cluster, contact);
+    restart_session(cluster, contact, MIN(contact->contact_ms, since_ms));
     note_closed(cluster, contact, now_ms); /* A running voter learns of its successor at once. */
 }
 
 bool suspicion_restore_session(struct cluster *cluster, struct cluster_contact *contact)
 {
-    if (contact->connection_id != 0 || contact->contact_ms >= cluster->activated_ms) return false;
+    const struct image_node *expired = image_broker(cluster->image, (int32_t)contact->key.id);
+    if (contact->connection_id != 0) return false;
+    if (session_of(cluster, expired) != NULL && suspicion_proof(expired) != LIVENESS_ANY &&
+        contact->contact_ms < cluster->timed_out_ms) {
+        restart_session(cluster, contact, cluster->timed_out_ms);
+        return true;
+    }
+    if (contact->contact_ms >= cluster->activated_ms) return false;
     for (const struct image_node *broker = NULL; (broker = next_broker(cluster, broker)) != NULL;) {
         const struct cluster_contact *other =
             cluster_contact_find(cluster, broker->id, broker->epoch);
         if (other == NULL || other == contact || other->connection_id != 0 || broker->fenced ||
             cluster_is_own_broker(cluster, broker))
             continue;
-        contact->contact_ms = cluster->activated_ms;
-        wheel_cancel(&cluster->sessions, &contact->session);
-        cluster_session_set(cluster, contact);
+        restart_session(cluster, contact, cluster->activated_ms);
         return true;
     }
     return false;
@@ -243,6 +268,7 @@ void suspicion_read_report(struct cluster *cluster,
     struct failover_report report = {0};
     (void)failover_report_read(tags, &report);
     sender->min_insync = report.min_insync;
+    sender->exited_epoch = report.exited_epoch;
     sender->evidence = reachability_read_evidence(tags);
     if (sender->evidence.count > 0) check_at(cluster, now_ms);
 }
@@ -277,6 +303,7 @@ static void count_observers(const struct cluster *cluster,
             soft == NULL ||
             (contact != NULL && contact->suspicion.connection != HEARTBEAT_CONNECTED);
         if (soft == NULL || soft->evidence.newest_epoch == 0) continue;
+        facts->has_exited |= soft->exited_epoch > 0 && soft->exited_epoch == suspect->epoch;
         enum peer_state state = reachability_of(&soft->evidence, suspect->id, suspect->epoch);
         if (!cluster_is_own_broker(cluster, broker))
             facts->observers[state]++;
@@ -318,6 +345,7 @@ static enum liveness_verdict judge(const struct cluster *cluster,
     bool refuses = facts.observers[PEER_REFUSING] > 0;
     facts.was_misjudged =
         step->now_ms < (refuses ? view.refusals_ignored_until_ms : view.ignored_until_ms);
+    facts.proof = suspicion_proof(broker);
     /* The last fact takes a pass over all partitions. */
     if (liveness_judge(&facts) == LIVENESS_UNPROVEN) return LIVENESS_UNPROVEN;
     facts.risks_unclean_election = risks_unclean_election(cluster, broker->id);

@@ -8,10 +8,17 @@
 #pragma once
 
 #include "core/controller/cluster.h"
+#include "core/lifecycle/liveness.h"
 
 /* A node registers this feature if dohle.fast.failover.enable is true. It is never finalized. Such
  * a broker sends a heartbeat at once when it loses its connection or the controller changes. */
 #define FAST_FAILOVER_FEATURE "dohle.fast.failover"
+
+/* A broker registers this instead while it acknowledges records that its followers may lack. The
+ * metadata log carries it to every later controller, and one of release 0.7 waits for the session.
+ * A broker that follows this rule registers FAST_FAILOVER_FEATURE up to FAST_FAILOVER_LEVEL. */
+#define EARLY_ACKS_FEATURE  "dohle.early.acks"
+#define FAST_FAILOVER_LEVEL 2
 
 /* If it has several listeners, such a broker also registers this prefix followed by the name of its
  * inter-broker listener. A dedicated controller's own settings often lack that name. */
@@ -19,6 +26,9 @@
 
 /* `node` is a broker, a controller or NULL. */
 bool suspicion_supported(const struct image_node *node);
+
+/* By the broker's registration. LIVENESS_ANY if it has neither feature, or is NULL. */
+enum liveness_proof suspicion_proof(const struct image_node *broker);
 
 /* What the controller last acted on, until the broker is unfenced. */
 enum suspicion_evidence {
@@ -68,7 +78,8 @@ bool suspicion_connection_closed(struct cluster *cluster, uint64_t connection_id
 void suspicion_same_host(struct cluster *cluster, int32_t id, struct uuid incarnation);
 
 /* At the activation: the previous controller last responded at `heard_ms`. If its node is a broker
- * too, that session counts from then. */
+ * too, that session counts from then. But a broker that may have unreplicated records keeps its
+ * session for as long as it would if the voters had waited for their fetch timeout. */
 void suspicion_silent_since(struct cluster *cluster, int32_t id, int64_t heard_ms, int64_t now_ms);
 
 struct suspicion_view {

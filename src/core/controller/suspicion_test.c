@@ -3,6 +3,7 @@
 #include "core/controller/suspicion.h"
 
 #include "core/controller/cluster_internal.h"
+#include "gen/tags/failover_report.h"
 #include "test/rig/controller.h"
 
 #define INTERVAL_MS INT64_C(250)
@@ -332,6 +333,71 @@ static void the_previous_controllers_silence_counts_if_the_others_are_heard(void
     }
 }
 
+static void set_early_acks(struct cluster_rig *rig, int32_t id, bool early_acks)
+{
+    rig->early_acks = early_acks;
+    assert_int_equal(rig_register(rig, id, 1, NULL), KAFKA_NONE);
+}
+
+static void only_an_exit_ends_the_session_of_a_broker_with_early_acks(void **state)
+{
+    struct cluster_rig *rig = *state;
+    set_early_acks(rig, 1, true);
+    fall_silent(rig, 1);
+    crash(rig, 1);
+    assert_string_equal(rig_state(rig, "t", 0), "L=1/0 isr=[1,2,3] pe=0");
+
+    uint8_t bytes[FAILOVER_REPORT_TAGS_BYTES + REACHABILITY_TAGS_BYTES];
+    struct reachability evidence = {.newest_epoch = rig->offset};
+    reachability_add(&evidence, 1, PEER_REFUSING);
+    struct view tags = failover_report_write(
+        &(struct failover_report){.exited_epoch = broker(rig, 1)->epoch}, bytes);
+    tags.size += reachability_write_evidence(&evidence, bytes + tags.size).size;
+    BEAT(rig, 2, INT64_MAX, .tags = tags);
+    refuse(rig, 1);
+    assert_true(broker(rig, 1)->fenced);
+}
+
+static void silence_counts_again_after_the_withdrawal(void **state)
+{
+    struct cluster_rig *rig = *state;
+    set_early_acks(rig, 1, true);
+    set_early_acks(rig, 1, false);
+    fall_silent(rig, 1);
+    assert_true(broker(rig, 1)->fenced);
+}
+
+/* Broker 1 is the previous controller, or another one that is cut off with it. */
+static void a_fast_election_shortens_no_session_with_early_acks(void **state)
+{
+    struct cluster_rig *rig = *state;
+    set_early_acks(rig, 1, true);
+    for (int32_t previous = 1; previous <= 101; previous += 100) {
+        heartbeat(rig, 1);
+        cluster_resign(rig->cluster, rig->offset);
+        int64_t heard_ms = rig->now_ms += 10 * SESSION_MS;
+        rig->now_ms += 500;
+        assert_int_equal(cluster_activate(rig->cluster, rig_step(rig), NULL), STEP_DONE);
+        suspicion_silent_since(rig->cluster, previous, heard_ms, rig->now_ms);
+        while (rig->now_ms < heard_ms + 2000 + SESSION_MS) {
+            all_report(rig, PEER_SILENT, 1);
+            rig_pass(rig, rig->now_ms + INTERVAL_MS);
+            assert_false(broker(rig, 1)->fenced);
+        }
+        rig_pass(rig, rig->now_ms + 1);
+        assert_true(broker(rig, 1)->fenced);
+    }
+}
+
+static void an_amendment_keeps_the_cordons(void **state)
+{
+    struct cluster_rig *rig = *state;
+    struct uuid directory = rig_uuid(1);
+    BEAT(rig, 1, INT64_MAX, .cordoned = &directory, .cordoned_count = 1);
+    set_early_acks(rig, 1, true);
+    assert_int_equal(broker(rig, 1)->cordoned_count, 1);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown)
@@ -353,6 +419,10 @@ int main(void)
         TEST(a_restart_waits_until_the_old_process_could_have_reconnected),
         TEST(only_the_same_host_replaces_a_needed_broker),
         TEST(the_previous_controllers_silence_counts_if_the_others_are_heard),
+        TEST(only_an_exit_ends_the_session_of_a_broker_with_early_acks),
+        TEST(silence_counts_again_after_the_withdrawal),
+        TEST(a_fast_election_shortens_no_session_with_early_acks),
+        TEST(an_amendment_keeps_the_cordons),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

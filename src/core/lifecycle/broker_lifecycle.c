@@ -67,9 +67,9 @@ static void check_isolation(struct broker_lifecycle *life, const struct broker_f
     }
 }
 
-/* The controller fences a broker early only if no other node hears from it. So while no broker
- * answers, heartbeats are frequent, and show whether the controller does. Returns when to check
- * again. */
+/* A broker that no node answers may be replaced, and would then lose what it acknowledges early.
+ * While no broker answers, heartbeats are frequent, and show whether the controller does. Returns
+ * when to check again. */
 static int64_t check_replacement(struct broker_lifecycle *life, const struct broker_facts *facts)
 {
     bool alone = life->state >= BROKER_RUNNING && !facts->needed_voter && facts->peers.count > 0 &&
@@ -88,6 +88,52 @@ static int64_t check_replacement(struct broker_lifecycle *life, const struct bro
     return life->may_be_replaced ? MIN(due_ms, until_ms) : due_ms;
 }
 
+/* A firewall can make the voters refuse connections too, but it ends no process. */
+static enum early_acks_waiver waiver_of(const struct broker_lifecycle *life,
+                                        const struct broker_facts *facts)
+{
+    bool is_unheard =
+        life->error != KAFKA_NONE && facts->now_ms - life->contact_ms >= life->options.session_ms;
+    if (is_unheard || (facts->peers.voters_refuse && facts->exited_epoch > 0))
+        return EARLY_ACKS_NO_CONTROLLER;
+    return facts->may_be_fenced_early && !facts->needed_voter ? EARLY_ACKS_NO_WAIVER
+                                                              : EARLY_ACKS_NO_EARLY_FENCING;
+}
+
+/* An amendment that has timed out can still take effect, and undo a later one. */
+static enum early_acks_state early_acks_after(enum early_acks_state state,
+                                              const struct broker_facts *facts)
+{
+    bool wanted = facts->wants_early_acks && facts->may_be_fenced_early && !facts->needed_voter;
+    if (state == EARLY_ACKS_NONE || state == EARLY_ACKS_WITHDRAWN) {
+        if (facts->has_early_acks) return EARLY_ACKS_WITHDRAWN;
+        return wanted ? EARLY_ACKS_REQUESTED : EARLY_ACKS_NONE;
+    }
+    if (!facts->has_early_acks) return EARLY_ACKS_REQUESTED;
+    return wanted ? EARLY_ACKS_REGISTERED : EARLY_ACKS_WITHDRAWN;
+}
+
+static void check_early_acks(struct broker_lifecycle *life, const struct broker_facts *facts)
+{
+    enum early_acks_state next = early_acks_after(life->early_acks, facts);
+    if (next != life->early_acks) life->amend_ms = 0;
+    life->early_acks = next;
+    life->early_acks_waiver = waiver_of(life, facts);
+}
+
+/* Only after a successful heartbeat: it must neither cost the session, nor undo UnregisterBroker.
+ * A fenced broker leads nothing, and would have to catch up with each amendment. */
+static int64_t amendment_due_ms(const struct broker_lifecycle *life,
+                                const struct broker_facts *facts)
+{
+    bool differs =
+        life->early_acks == EARLY_ACKS_REQUESTED || life->early_acks == EARLY_ACKS_WITHDRAWN;
+    bool may_amend = life->state == BROKER_RUNNING && life->error == KAFKA_NONE &&
+                     !life->owes_heartbeat && !life->must_register &&
+                     facts->registered_epoch == life->epoch && !facts->fenced;
+    return differs && may_amend ? life->amend_ms : INT64_MAX;
+}
+
 static struct broker_report report_of(const struct broker_lifecycle *life,
                                       const struct broker_facts *facts)
 {
@@ -100,6 +146,7 @@ static struct broker_report report_of(const struct broker_lifecycle *life,
         .has_cordons = has_cordons,
         .offline = life->report.offline | facts->offline,
         .cordoned = has_cordons ? facts->cordoned & ~facts->offline : 0,
+        .exited_epoch = facts->exited_epoch,
         .reachability = facts->reachability,
         .evidence = facts->evidence,
     };
@@ -109,7 +156,7 @@ static bool has_news(const struct broker_report *last, const struct broker_repor
 {
     return last->want_fence != now->want_fence || last->want_shut_down != now->want_shut_down ||
            last->has_cordons != now->has_cordons || last->offline != now->offline ||
-           last->cordoned != now->cordoned ||
+           last->cordoned != now->cordoned || last->exited_epoch != now->exited_epoch ||
            !reachability_equal(&last->reachability, &now->reachability) ||
            !reachability_equal(&last->evidence, &now->evidence);
 }
@@ -122,7 +169,7 @@ static int64_t request_due_ms(const struct broker_lifecycle *life,
     if (life->error == KAFKA_STALE_BROKER_EPOCH && !has_news(&life->report, report))
         return life->sent_ms + interval_ms;
     if (life->error != KAFKA_NONE) return life->sent_ms + retry_ms;
-    if (life->must_register || has_news(&life->report, report)) return 0;
+    if (life->must_register || life->owes_heartbeat || has_news(&life->report, report)) return 0;
     if (life->alone_since_ms != INT64_MAX && life->state == BROKER_RUNNING)
         return life->sent_ms + retry_ms;
     if (life->state == BROKER_PENDING_SHUTDOWN)
@@ -154,11 +201,16 @@ static int64_t check_deadlines(struct broker_lifecycle *life, const struct broke
     return MIN(deadline_ms, life->directory_deadline_ms);
 }
 
+static bool is_registering(const struct broker_lifecycle *life)
+{
+    return life->in_flight == BROKER_SEND_REGISTRATION || life->in_flight == BROKER_SEND_AMENDMENT;
+}
+
 enum broker_request broker_lifecycle_poll(struct broker_lifecycle *life,
                                           const struct broker_facts *facts)
 {
     /* A renewal after UnregisterBroker gets a new epoch, which the metadata may show first. */
-    bool renewing = life->must_register || life->in_flight == BROKER_SEND_REGISTRATION;
+    bool renewing = life->must_register || is_registering(life);
     if (!renewing && facts->registered_epoch > life->epoch) {
         /* Until the first heartbeat, a delayed request of the previous run can replace it. */
         if (life->state == BROKER_STARTING)
@@ -168,6 +220,7 @@ enum broker_request broker_lifecycle_poll(struct broker_lifecycle *life,
     }
     check_shards(life, facts);
     check_isolation(life, facts);
+    check_early_acks(life, facts);
     int64_t check_ms = check_replacement(life, facts);
     life->next_ms = check_deadlines(life, facts);
     life->next_ms = MIN(life->next_ms, check_ms);
@@ -176,15 +229,21 @@ enum broker_request broker_lifecycle_poll(struct broker_lifecycle *life,
         return BROKER_SEND_NOTHING;
     struct broker_report report = report_of(life, facts);
     int64_t due_ms = request_due_ms(life, facts, &report);
-    if (due_ms > facts->now_ms) {
-        life->next_ms = MIN(life->next_ms, due_ms);
+    int64_t amend_ms = amendment_due_ms(life, facts);
+    if (MIN(due_ms, amend_ms) > facts->now_ms) {
+        life->next_ms = MIN(life->next_ms, MIN(due_ms, amend_ms));
         return BROKER_SEND_NOTHING;
+    }
+    life->sent_ms = facts->now_ms;
+    life->owes_heartbeat = amend_ms <= facts->now_ms;
+    if (life->owes_heartbeat) {
+        life->amend_ms = facts->now_ms + life->options.interval_ms;
+        return life->in_flight = BROKER_SEND_AMENDMENT;
     }
     assert(life->must_register || life->epoch >= 0);
     life->in_flight = life->must_register ? BROKER_SEND_REGISTRATION : BROKER_SEND_HEARTBEAT;
     if (!life->must_register) life->report = report;
     life->must_register = false;
-    life->sent_ms = facts->now_ms;
     return life->in_flight;
 }
 
@@ -197,7 +256,8 @@ static bool is_permanent(int16_t error)
 
 void broker_lifecycle_registered(struct broker_lifecycle *life, int16_t error, int64_t epoch)
 {
-    assert(life->in_flight == BROKER_SEND_REGISTRATION);
+    assert(is_registering(life));
+    bool is_amendment = life->in_flight == BROKER_SEND_AMENDMENT;
     life->in_flight = BROKER_SEND_NOTHING;
     life->error = error;
     if (error == KAFKA_NONE && epoch < 0) life->error = KAFKA_UNKNOWN_SERVER_ERROR;
@@ -209,7 +269,7 @@ void broker_lifecycle_registered(struct broker_lifecycle *life, int16_t error, i
         stop(life, BROKER_STOP_REJECTED);
     } else if (life->epoch >= 0 && error == KAFKA_DUPLICATE_BROKER_REGISTRATION) {
         stop(life, BROKER_STOP_REPLACED);
-    } else if (!is_permanent(error)) {
+    } else if (!is_permanent(error) && !is_amendment) {
         life->must_register = true;
     }
 }

@@ -6,6 +6,13 @@
  * Any state can go to STOPPED. One request is in flight at a time. A heartbeat is sent at every
  * interval, and at once when it has something new to report.
  *
+ * While the broker wants to acknowledge records early, it amends its registration with
+ * EARLY_ACKS_FEATURE (controller/suspicion.h). It takes each step only when its metadata shows the
+ * previous one, so that it cannot mistake an earlier registration for the current one.
+ *
+ *   NONE --wanted--> REQUESTED --in the metadata--> REGISTERED --unwanted--> WITHDRAWN --gone-->
+ * NONE
+ *
  * Pure; allocates nothing. Times are monotonic milliseconds. */
 #pragma once
 
@@ -30,7 +37,26 @@ enum broker_stop_reason {
     BROKER_STOP_DIRECTORY_UNREPORTED, /* The controller did not learn of a failed directory. */
 };
 
-enum broker_request { BROKER_SEND_NOTHING, BROKER_SEND_REGISTRATION, BROKER_SEND_HEARTBEAT };
+enum broker_request {
+    BROKER_SEND_NOTHING,
+    BROKER_SEND_REGISTRATION,
+    BROKER_SEND_AMENDMENT, /* A registration that alternates with heartbeats until it succeeds. */
+    BROKER_SEND_HEARTBEAT,
+};
+
+enum early_acks_state {
+    EARLY_ACKS_NONE,
+    EARLY_ACKS_REQUESTED,
+    EARLY_ACKS_REGISTERED,
+    EARLY_ACKS_WITHDRAWN,
+};
+
+/* Why records may be acknowledged early in any of these states. */
+enum early_acks_waiver {
+    EARLY_ACKS_NO_WAIVER,
+    EARLY_ACKS_NO_EARLY_FENCING,
+    EARLY_ACKS_NO_CONTROLLER, /* There is no quorum, or Kafka too would have replaced the broker. */
+};
 
 struct broker_lifecycle_options {
     int64_t interval_ms;          /* broker.heartbeat.interval.ms */
@@ -54,7 +80,11 @@ struct broker_facts {
     uint32_t rank;            /* How many registered brokers have a lower id. */
     int64_t blocked_ms;       /* For how long one of its shards has not responded. */
     uint32_t offline, cordoned;
-    bool needed_voter; /* The other voters are no majority, so they cannot fence it. */
+    bool needed_voter;        /* The other voters are no majority, so they cannot fence it. */
+    bool may_be_fenced_early; /* It has fast failover, and so may one of the voters. */
+    bool wants_early_acks;
+    bool has_early_acks;  /* In the metadata. */
+    int64_t exited_epoch; /* Of another broker whose process has ended; 0: none. */
     struct reachability reachability, evidence;
     struct peer_summary peers;
 };
@@ -65,6 +95,7 @@ struct broker_report {
     bool want_fence, want_shut_down;
     bool has_cordons; /* False: CordonedLogDirs is null. */
     uint32_t offline, cordoned;
+    int64_t exited_epoch;
     struct reachability reachability, evidence;
 };
 
@@ -78,6 +109,10 @@ struct broker_lifecycle {
     int64_t epoch;               /* -1 until registered. */
     int16_t error;               /* Of the last request. */
     bool must_register;
+    bool owes_heartbeat; /* The last request was an amendment. */
+    enum early_acks_state early_acks;
+    enum early_acks_waiver early_acks_waiver;
+    int64_t amend_ms;      /* No amendment is sent before then. */
     bool blocked;          /* It asks to be fenced because of a blocked shard. */
     int64_t peer_since_ms; /* Since when another broker is unfenced; INT64_MAX: none is. */
     uint32_t offline_delivered;
@@ -87,7 +122,7 @@ struct broker_lifecycle {
     int64_t doubt_ms;           /* When the session was last in doubt. */
     int64_t no_quorum_until_ms; /* Too many voters refused connections a session before. */
     int64_t alone_since_ms;     /* Since when no other broker answers; INT64_MAX: one does. */
-    /* It may have been fenced early, or was until recently, and has had no metadata since. */
+    /* It may have been fenced, or was until recently, and has had no metadata since. */
     bool may_be_replaced;
     int64_t unheard_ms,
         unheard_offset; /* When no node last answered, and the metadata offset then. */
@@ -110,6 +145,12 @@ void broker_lifecycle_registered(struct broker_lifecycle *life, int16_t error, i
 void broker_lifecycle_heartbeat(struct broker_lifecycle *life,
                                 int16_t error,
                                 const struct broker_heartbeat_response *response);
+
+/* Whether a registration is to have EARLY_ACKS_FEATURE. */
+static inline bool broker_lifecycle_asks_for_early_acks(const struct broker_lifecycle *life)
+{
+    return life->early_acks == EARLY_ACKS_REQUESTED || life->early_acks == EARLY_ACKS_REGISTERED;
+}
 
 /* Register again as the same incarnation, because the registration's contents have changed. */
 void broker_lifecycle_renew(struct broker_lifecycle *life);

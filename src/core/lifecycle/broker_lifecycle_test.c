@@ -327,6 +327,89 @@ static void test_a_broker_that_no_node_answers_may_be_replaced(void **state)
     assert_false(f.life.may_be_replaced);
 }
 
+static void amend(struct fixture *f)
+{
+    EXPECT(*f, AMENDMENT);
+    broker_lifecycle_registered(&f->life, KAFKA_NONE, f->life.epoch);
+    EXPECT(*f, HEARTBEAT);
+    RESPOND(*f, .is_caught_up = true);
+}
+
+static struct fixture wanting_early_acks(void)
+{
+    struct fixture f = running();
+    f.facts.registered_epoch = f.life.epoch;
+    f.facts.may_be_fenced_early = f.facts.wants_early_acks = true;
+    return f;
+}
+
+static void test_early_acks_follow_the_metadata(void **state)
+{
+    struct fixture f = wanting_early_acks();
+    amend(&f);
+    EXPECT(f, NOTHING);
+    assert_int_equal(f.life.early_acks, EARLY_ACKS_REQUESTED);
+    f.facts.has_early_acks = true;
+    EXPECT(f, NOTHING);
+    assert_int_equal(f.life.early_acks, EARLY_ACKS_REGISTERED);
+
+    f.facts.wants_early_acks = false;
+    amend(&f);
+    f.facts.wants_early_acks = true; /* The metadata still has the old registration. */
+    EXPECT(f, NOTHING);
+    assert_int_equal(f.life.early_acks, EARLY_ACKS_WITHDRAWN);
+    f.facts.has_early_acks = false;
+    amend(&f);
+    f.facts.has_early_acks = true;
+    EXPECT(f, NOTHING);
+    assert_int_equal(f.life.early_acks, EARLY_ACKS_REGISTERED);
+
+    f.facts.has_early_acks = false; /* A delayed withdrawal. */
+    amend(&f);
+    assert_int_equal(f.life.early_acks, EARLY_ACKS_REQUESTED);
+}
+
+static void test_a_failing_amendment_does_not_cost_the_session(void **state)
+{
+    struct fixture f = wanting_early_acks();
+    for (int attempt = 0; attempt < 10; attempt++) {
+        EXPECT(f, AMENDMENT);
+        broker_lifecycle_registered(&f.life, KAFKA_UNKNOWN_SERVER_ERROR, -1);
+        expect_pause(&f, 250);
+        EXPECT(f, HEARTBEAT);
+        RESPOND(f, .is_caught_up = true);
+        expect_pause(&f, 1750);
+        assert_int_equal(f.life.early_acks_waiver, EARLY_ACKS_NO_WAIVER);
+    }
+    f.facts.registered_epoch = -1; /* It was unregistered. */
+    EXPECT(f, NOTHING);
+}
+
+static void test_early_acks_need_no_registration_without_a_controller(void **state)
+{
+    struct fixture f = wanting_early_acks();
+    f.facts.needed_voter = true;
+    EXPECT(f, NOTHING);
+    assert_int_equal(f.life.early_acks_waiver, EARLY_ACKS_NO_EARLY_FENCING);
+
+    f.facts.needed_voter = false;
+    f.facts.peers.voters_refuse = true;
+    EXPECT(f, AMENDMENT);
+    assert_int_equal(f.life.early_acks_waiver, EARLY_ACKS_NO_WAIVER);
+    f.facts.exited_epoch = 50;
+    EXPECT(f, NOTHING);
+    assert_int_equal(f.life.early_acks_waiver, EARLY_ACKS_NO_CONTROLLER);
+
+    f.facts.exited_epoch = 0;
+    broker_lifecycle_registered(&f.life, KAFKA_REQUEST_TIMED_OUT, -1);
+    f.facts.now_ms = f.life.contact_ms + f.life.options.session_ms - 1;
+    EXPECT(f, HEARTBEAT);
+    assert_int_equal(f.life.early_acks_waiver, EARLY_ACKS_NO_WAIVER);
+    f.facts.now_ms++;
+    EXPECT(f, NOTHING);
+    assert_int_equal(f.life.early_acks_waiver, EARLY_ACKS_NO_CONTROLLER);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -344,6 +427,9 @@ int main(void)
         cmocka_unit_test(test_a_broker_that_no_node_answers_may_be_replaced),
         cmocka_unit_test(test_a_returning_voter_causes_no_isolation_for_a_session),
         cmocka_unit_test(test_reachability_is_reported_at_once),
+        cmocka_unit_test(test_early_acks_follow_the_metadata),
+        cmocka_unit_test(test_a_failing_amendment_does_not_cost_the_session),
+        cmocka_unit_test(test_early_acks_need_no_registration_without_a_controller),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

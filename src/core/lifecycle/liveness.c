@@ -72,6 +72,12 @@ int64_t liveness_wait_ms(const struct liveness_facts *facts)
     return MAX(wait_ms, 0);
 }
 
+static bool has_proof(const struct liveness_facts *facts)
+{
+    return facts->proof == LIVENESS_ANY || facts->has_exited ||
+           (facts->proof == LIVENESS_REFUSAL && facts->observers[PEER_REFUSING] > 0);
+}
+
 enum liveness_verdict liveness_judge(const struct liveness_facts *facts)
 {
     const uint32_t *observers = facts->observers;
@@ -80,6 +86,7 @@ enum liveness_verdict liveness_judge(const struct liveness_facts *facts)
     if (observers[PEER_REFUSING] + observers[PEER_SILENT] < OBSERVERS_MIN) return LIVENESS_UNPROVEN;
     if (facts->has_other_suspect || facts->was_misjudged || facts->risks_unclean_election)
         return LIVENESS_UNPROVEN;
+    if (!has_proof(facts)) return LIVENESS_UNPROVEN;
     if (observers[PEER_REFUSING] > 0) return LIVENESS_CRASHED;
     return facts->unheard_ms >= UNHEARD_INTERVALS * facts->interval_ms ? LIVENESS_SILENT
                                                                        : LIVENESS_UNPROVEN;

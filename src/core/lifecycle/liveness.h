@@ -56,12 +56,22 @@ enum peer_state liveness_link_evidence(const struct liveness_link *link);
 
 /* ---- the verdict ----------------------------------------------------------------------------- */
 
+/* The evidence that ends a broker's session early. A broker that is only cut off must keep its
+ * session if it may have acknowledged records that its followers lack. */
+enum liveness_proof {
+    LIVENESS_ANY,     /* It has no such records. */
+    LIVENESS_REFUSAL, /* It does not tell, and the observers may be too old to see an exit. */
+    LIVENESS_EXIT,    /* A firewall can refuse connections, but closes none in order. */
+};
+
 /* What the active controller knows about one unfenced broker. */
 struct liveness_facts {
     int64_t interval_ms;
     int64_t unheard_ms;      /* Since its last heartbeat or Fetch of the metadata log. */
     int64_t disconnected_ms; /* Since its heartbeat connection closed; 0 if it has not. */
     uint32_t observers[PEER_SILENT + 1]; /* How many nodes have each kind of evidence. */
+    enum liveness_proof proof;
+    bool has_exited;        /* It has closed an observer's connection in order. */
     bool has_other_suspect; /* That points to the network, and could leave it alone in an ISR. */
     bool was_misjudged;     /* Such evidence has recently been wrong about it. */
     bool risks_unclean_election;

@@ -90,6 +90,32 @@ static void a_verdict_needs_two_observers_and_no_veto(void **state)
     }
 }
 
+static void a_broker_with_unreplicated_records_must_have_exited(void **state)
+{
+    static const struct {
+        enum liveness_proof proof;
+        enum peer_state evidence;
+        bool has_exited;
+        enum liveness_verdict verdict;
+    } rows[] = {
+        {LIVENESS_EXIT,    PEER_SILENT,   false, LIVENESS_UNPROVEN},
+        {LIVENESS_EXIT,    PEER_REFUSING, false, LIVENESS_UNPROVEN},
+        {LIVENESS_EXIT,    PEER_REACHED,  true,  LIVENESS_UNPROVEN},
+        {LIVENESS_EXIT,    PEER_SILENT,   true,  LIVENESS_SILENT  },
+        {LIVENESS_EXIT,    PEER_REFUSING, true,  LIVENESS_CRASHED },
+        {LIVENESS_REFUSAL, PEER_SILENT,   false, LIVENESS_UNPROVEN},
+        {LIVENESS_REFUSAL, PEER_REFUSING, false, LIVENESS_CRASHED },
+    };
+    for (uint32_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        struct liveness_facts facts = {.interval_ms = INTERVAL_MS,
+                                       .unheard_ms = 8000,
+                                       .proof = rows[i].proof,
+                                       .has_exited = rows[i].has_exited};
+        facts.observers[rows[i].evidence] = 2;
+        if (liveness_judge(&facts) != rows[i].verdict) fail_msg("row %u", i);
+    }
+}
+
 static void a_broker_is_not_isolated_from_a_quorum_that_cannot_exist(void **state)
 {
     struct peer_summary peers = {.count = 2, .silent_count = 2};
@@ -105,6 +131,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_kernel_gives_evidence),
         cmocka_unit_test(a_verdict_needs_two_observers_and_no_veto),
+        cmocka_unit_test(a_broker_with_unreplicated_records_must_have_exited),
         cmocka_unit_test(a_broker_is_not_isolated_from_a_quorum_that_cannot_exist),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

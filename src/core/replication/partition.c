@@ -22,6 +22,7 @@ struct partition {
     int32_t leader_epoch;
     int32_t partition_epoch;
     enum proposal proposal;
+    bool offers_handover; /* The proposal does, if there is one. */
     int8_t recovery;
     int64_t leader_epoch_start;
     int64_t high_watermark;
@@ -509,6 +510,7 @@ bool partition_propose(struct partition *partition, const struct image *image, i
             p->members[i].proposed_epoch = p->members[i].epoch;
         }
         p->proposal = PROPOSAL_UNSENT;
+        p->offers_handover = false;
         p->barrier_proposed = p->barrier_last;
     }
     return p->proposal == PROPOSAL_UNSENT;
@@ -550,6 +552,11 @@ void partition_acknowledge_early(struct partition *partition, int64_t end)
     partition->early_ack_end = MAX(partition->early_ack_end, end);
 }
 
+bool partition_has_uncommitted_acks(const struct partition *partition)
+{
+    return partition->early_ack_end > partition->high_watermark;
+}
+
 bool partition_may_hand_over(const struct partition *partition, int32_t min_insync)
 {
     const struct partition *p = partition;
@@ -560,7 +567,18 @@ bool partition_may_hand_over(const struct partition *partition, int32_t min_insy
         removes |= p->members[i].in_isr && !p->members[i].proposed;
     }
     if (!removes) return false;
-    return proposed_count < effective_min(p, min_insync) && p->early_ack_end <= p->high_watermark;
+    return proposed_count < effective_min(p, min_insync) && !partition_has_uncommitted_acks(p);
+}
+
+void partition_offer_handover(struct partition *partition)
+{
+    assert(partition->proposal == PROPOSAL_UNSENT);
+    partition->offers_handover = true;
+}
+
+bool partition_has_offered_handover(const struct partition *partition)
+{
+    return partition->proposal != PROPOSAL_NONE && partition->offers_handover;
 }
 
 int64_t partition_deadline(const struct partition *partition, int64_t now_ms)

@@ -195,9 +195,16 @@ void partition_altered(struct partition *partition,
  */
 void partition_acknowledge_early(struct partition *partition, int64_t end);
 
+/* Whether a new leader might lack such records. */
+bool partition_has_uncommitted_acks(const struct partition *partition);
+
 /* Whether the proposal would stop acks=all writes, and every member of the ISR has all acknowledged
  * records. One of them may then be elected instead (core/controller/handover.h). */
 bool partition_may_hand_over(const struct partition *partition, int32_t min_insync);
+
+/* The proposal is being sent with that offer. Until it ends, nothing may be acknowledged early. */
+void partition_offer_handover(struct partition *partition);
+bool partition_has_offered_handover(const struct partition *partition);
 
 /* When partition_propose() must be called next. 0: now. INT64_MAX: only after another event. */
 int64_t partition_deadline(const struct partition *partition, int64_t now_ms);

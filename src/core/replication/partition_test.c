@@ -382,6 +382,25 @@ static void test_handover_needs_all_acknowledged_records_committed(void **unused
     }
 }
 
+static void test_an_offered_handover_lasts_until_its_outcome_is_known(void **unused)
+{
+    struct rig rig;
+    rig_open(&rig, 3, 3, false);
+    (void)append_to(&rig, 10, 1000);
+    int32_t epoch = partition_epoch(rig.partition);
+    assert_true(partition_propose(rig.partition, rig.image, 100000));
+    partition_offer_handover(rig.partition);
+    partition_altered(rig.partition, epoch, KAFKA_REQUEST_TIMED_OUT, epoch);
+    assert_true(partition_has_offered_handover(rig.partition));
+    partition_altered(rig.partition, epoch, KAFKA_OPERATION_NOT_ATTEMPTED, epoch);
+    assert_true(partition_propose(rig.partition, rig.image, 100000));
+    assert_false(partition_has_offered_handover(rig.partition));
+    partition_offer_handover(rig.partition);
+    partition_altered(rig.partition, epoch, KAFKA_NEW_LEADER_ELECTED, epoch + 1);
+    assert_true(partition_has_offered_handover(rig.partition));
+    rig_close(&rig);
+}
+
 static void test_epoch_checks(void **unused)
 {
     struct rig rig;
@@ -580,6 +599,7 @@ int main(void)
         cmocka_unit_test(test_read_replica_is_the_longest_in_the_rack),
         cmocka_unit_test(test_lost_replica_joins_only_with_its_directory),
         cmocka_unit_test(test_handover_needs_all_acknowledged_records_committed),
+        cmocka_unit_test(test_an_offered_handover_lasts_until_its_outcome_is_known),
         cmocka_unit_test(test_epoch_checks),
         cmocka_unit_test(test_two_waiting_fetches_of_a_follower_do_not_wake_each_other),
         cmocka_unit_test(test_a_replica_joins_only_after_a_response_that_it_needs),

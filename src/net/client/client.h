@@ -137,6 +137,7 @@ enum net_peer_event {
     NET_PEER_REFUSED,  /* The address that worked last has refused to connect. Others may accept. */
     NET_PEER_ACCEPTED, /* A TCP connection has been established. */
     NET_PEER_ENDED,    /* That connection is no longer used, for any reason. */
+    NET_PEER_FINISHED, /* The peer has closed a ready connection in order, and not by a reset. */
 };
 
 /* Reports what no call's result shows. The callback must not change the client. */

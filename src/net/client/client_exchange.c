@@ -12,6 +12,7 @@
 
 void client_stream_ended(struct net_client *client, int error)
 {
+    if (client->state == CLIENT_READY && error == 0) client_notify(client, NET_PEER_FINISHED);
     if (client->state == CLIENT_READY && client->in_flight_count == 0) {
         client_drop(client); /* Peers close idle connections. */
         client_notify(client, NET_PEER_CLOSED);
