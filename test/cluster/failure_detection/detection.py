@@ -15,6 +15,7 @@ import kafka
 import metadata
 import preload
 import topic_calls
+import topic_client
 from batches import batch
 from disks import Disks
 from dohle import DEADLINE_SECONDS, DOHLE, Skip
@@ -207,6 +208,21 @@ def a_paused_node_is_replaced_and_returns(shards):
         assert write(paused, "t") != 0  # It was the leader when it last ran.
         wait_healthy(heir)
         assert epochs(cluster, heir) == before
+
+
+def acks_1_does_not_wait_for_a_paused_follower(shards=3):
+    """Not even the first write, and not if that follower is the active controller."""
+    settings = {"broker.session.timeout.ms": 900000, "replica.lag.time.max.ms": 900000, "dohle.shards": shards}
+    with Cluster(combined=["dohle"] * 3, settings=settings) as cluster:
+        paused = cluster.start().active_controller()
+        leader, other = (node for node in cluster.nodes if node is not paused)
+        cluster.create_topic("t", assignment=[[leader.id, other.id, paused.id]] * shards)
+        wait_writable(leader, "t")
+        paused.pause()
+        for partition in [*range(shards)] * 2:
+            assert topic_client.produce_errors(leader, "t", batch(first_ms=int(time.time() * 1000)), [partition], 1, TimeoutMs=900000) == [0]
+        assert all(paused.id in state["IsrNodes"] for state in cluster.partitions("t", leader))
+        paused.resume()
 
 
 def a_paused_machine_fences_nobody(shards, controllers=1):

@@ -16,6 +16,7 @@ public class OutageProducer {
         for (long next = 1; ; next++) {
             String number = Long.toString(next);
             producers.forEach((acks, producer) -> {
+                if (acks.equals("1") && new java.io.File(arguments[2]).exists()) return;
                 for (int partition = 0; partition < PARTITIONS; partition++)
                     producer.send(new ProducerRecord<>(arguments[1] + "-" + acks, partition, null, number), (stored, error) -> {
                         if (error == null) System.out.println(acks + " " + stored.partition() + " " + number);
