@@ -269,12 +269,11 @@ static void change_complete(struct change *change)
     change->removing = (struct image_ids){NULL, 0};
 }
 
+/* As the leader computes it: the partitions of a topic can differ in their replica counts. */
 static uint32_t change_min_insync(const struct change *change)
 {
     int32_t min = cluster_topic_min_insync(change->cluster, change->place.topic->name);
-    const struct image_partition *first = image_partition(change->place.topic, 0);
-    uint32_t replicas = first != NULL ? first->counts[IMAGE_REPLICAS] : change->replicas.count;
-    return MIN((uint32_t)MAX(min, 1), replicas);
+    return MIN((uint32_t)MAX(min, 1), change->replicas.count);
 }
 
 /* Who leaves an ISR that becomes too small stays eligible, unless it may have lost data. */

@@ -3,6 +3,8 @@
 
 #include "core/replication/directory_choice.h"
 #include "core/replication/repair_report.h"
+#include "gen/alter_partition_reassignments_request.h"
+#include "gen/alter_partition_reassignments_response.h"
 #include "gen/assign_replicas_to_dirs_request.h"
 #include "gen/assign_replicas_to_dirs_response.h"
 #include "gen/incremental_alter_configs_request.h"
@@ -271,12 +273,48 @@ static void test_without_the_elr_a_returning_leader_may_lack_records(void **stat
     assert_int_equal(now->unclean_epoch_max, now->leader_epoch);
 }
 
+static void reassign(struct cluster_rig *rig, const char *name, int32_t index, int32_t broker)
+{
+    struct alter_partition_reassignments_request_reassignable_partition partition = {
+        .partition_index = index, .replicas = {&broker, 1}
+    };
+    struct alter_partition_reassignments_request_reassignable_topic topic = {
+        .name = view_of_string(name), .partitions = {&partition, 1}
+    };
+    struct alter_partition_reassignments_request in = {
+        .timeout_ms = 10000, .allow_replication_factor_change = true, .topics = {&topic, 1}
+    };
+    struct alter_partition_reassignments_response out;
+    assert_int_equal(cluster_alter_reassignments(rig->cluster, rig_step(rig), &in, &out),
+                     STEP_DONE);
+    rig_append(rig);
+}
+
+/* KAFKA-21266. */
+static void test_each_partition_has_its_own_effective_minimum(void **state)
+{
+    struct cluster_rig *rig = *state;
+    for (int32_t id = 1; id <= 3; id++)
+        rig_up(rig, id);
+    set(rig, CLUSTER, "2");
+    TOPIC(rig, "t", 1, 2, -1, 2, 3);
+    reassign(rig, "t", 0, 1);
+    assert_string_equal(rig_state(rig, "t", 0), "L=1/1 isr=[1] pe=1");
+    fence(rig, 3);
+    fence(rig, 2);
+    assert_string_equal(rig_state(rig, "t", 1), "L=-1/1 isr=[] elr=[3,2] pe=2");
+    BEAT(rig, 3, INT64_MAX);
+    assert_string_equal(rig_state(rig, "t", 1), "L=3/2 isr=[3] elr=[2] pe=3");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_without_the_elr_a_returning_leader_may_lack_records,
                                         rig_setup_22, rig_teardown),
+        cmocka_unit_test_setup_teardown(test_each_partition_has_its_own_effective_minimum,
+                                        rig_setup_33, rig_teardown),
         TEST(test_lost_replica_leaves_the_elr),
         TEST(test_replicas_resign_only_while_the_isr_can_spare_them),
         TEST(test_two_replicas_stay_even_if_min_insync_replicas_is_one),
