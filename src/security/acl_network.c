@@ -5,12 +5,14 @@
 
 #include "core/config.h"
 
-/* A CIDR block may have leading zeros, which inet_pton() rejects. */
+/* Kafka reads numbers with leading zeros as decimal, but inet_pton() rejects them. */
 static void strip_leading_zeros(char *text)
 {
     char *to = text;
     for (const char *at = text; *at != '\0'; at++)
-        if (*at != '0' || (to > text && to[-1] != '.') || at[1] < '0' || at[1] > '9') *to++ = *at;
+        if (*at != '0' || (to > text && to[-1] != '.' && to[-1] != ':') || at[1] < '0' ||
+            at[1] > '9')
+            *to++ = *at;
     *to = '\0';
 }
 
@@ -36,10 +38,10 @@ struct acl_network acl_network_parse(struct view host)
     text[host.size] = '\0';
     const char *slash = strchr(text, '/');
     text[strcspn(text, strchr(text, ':') != NULL ? "%/" : "/")] = '\0';
-    if (slash == NULL) return address_of(text);
-    int64_t bits;
     strip_leading_zeros(text);
     struct acl_network out = address_of(text);
+    if (slash == NULL) return out;
+    int64_t bits;
     if (!config_parse_int64(view_of_string(slash + 1), &bits) || bits < 0 || bits > out.bits)
         return none;
     out.bits = (uint8_t)bits;
