@@ -131,6 +131,7 @@ static struct selection select_partition(struct description *d,
                                          int64_t min_isr)
 {
     int32_t in_sync = partition->isr_nodes.count;
+    min_isr = MIN(min_isr, partition->replica_nodes.count); /* As its leader applies it. */
     const struct {
         const char *option;
         bool applies;

@@ -57,6 +57,14 @@ def test_topics_and_configs(script):
     assert script("topics --list --topic a.b").stdout == "\n"
 
 
+def test_the_minimum_isr_is_at_most_the_replica_count(script):
+    """KAFKA-21377."""
+    script("topics --create --topic few --partitions 1 --replication-factor 1 --config min.insync.replicas=2")
+    assert script("topics --describe --topic few --under-min-isr-partitions").stdout == ""
+    assert "Partition: 0" in script("topics --describe --topic few --at-min-isr-partitions").stdout
+    script("topics --delete --topic few")
+
+
 def test_records_and_groups(script):
     assert script("console-producer --topic pairs --property parse.key=true --property key.separator=:", "a:1\nb:2:3\nc:4\n").stdout == ""
     read = "console-consumer --topic pairs --group g --from-beginning --property print.key=true"
