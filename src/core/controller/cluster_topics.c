@@ -20,7 +20,8 @@
 #include "gen/tags/source_epoch.h"
 #include "gen/topic_record.h"
 
-#define TOPICS_PARTITIONS_MAX 10000 /* Of one CreateTopics request, as in Kafka. */
+#define TOPICS_PARTITIONS_MAX    10000 /* Of one CreateTopics request, as in Kafka. */
+#define DIRECTORY_NAME_MAX_BYTES 255
 
 /* ---- names ----------------------------------------------------------------------------------- */
 
@@ -571,6 +572,13 @@ static bool growth_check(struct growth *growth, int32_t timeout_ms, uint32_t tim
                            JOIN(arena, VIEW("the topic already has "),
                                 join_number(arena, growth->topic->partition_count),
                                 VIEW(" partitions; the new partition count must be larger")));
+    /* No request creates enough partitions to get here with a new topic. */
+    if (growth->in->name.size + 1 + join_number(arena, growth->in->count - 1).size >
+        DIRECTORY_NAME_MAX_BYTES)
+        return growth_fail(
+            growth, KAFKA_INVALID_PARTITIONS,
+            VIEW(
+                "the directory name TOPIC-PARTITION would be longer than 255 characters; use fewer partitions"));
     growth->added = growth->in->count - growth->topic->partition_count;
     if (growth->in->assignments.count >= 0 && growth->in->assignments.count != growth->added)
         return growth_fail(growth, KAFKA_INVALID_REPLICA_ASSIGNMENT,
