@@ -16,6 +16,7 @@
 
 #define SCRAM_ITERATIONS_MIN 4096
 #define SCRAM_ITERATIONS_MAX 16384
+#define SCRAM_SALT_MAX_BYTES 1024
 
 struct scramming {
     struct cluster *cluster;
@@ -99,15 +100,24 @@ static enum step_result scram_delete(
 }
 
 /* Null: there is none. The keys are null unless the credential is imported. */
-static struct view scram_problem(int8_t mechanism, const struct imported_credential *given)
+static struct view scram_problem(
+    const struct alter_user_scram_credentials_request_scram_credential_upsertion *in,
+    const struct imported_credential *given)
 {
-    uint32_t key_bytes = mechanism == CLUSTER_SCRAM_SHA_256 ? 32 : 64;
+    uint32_t key_bytes = in->mechanism == CLUSTER_SCRAM_SHA_256 ? 32 : 64;
     if (given->iterations < SCRAM_ITERATIONS_MIN)
         return VIEW("SCRAM iterations must be at least 4096");
     if (given->iterations > SCRAM_ITERATIONS_MAX)
         return VIEW("SCRAM iterations must be at most 16384");
-    if (!given->keys.null && given->keys.size != 2 * key_bytes)
-        return VIEW("each SCRAM key must be as long as the mechanism's hash");
+    if (!given->keys.null) /* Another cluster has stored it, so its salt may have any length. */
+        return given->keys.size == 2 * key_bytes
+                   ? VIEW_NULL
+                   : VIEW("each SCRAM key must be as long as the mechanism's hash");
+    if (in->salt.size > SCRAM_SALT_MAX_BYTES)
+        return VIEW("the SCRAM salt must be at most 1024 bytes");
+    if (in->salted_password.size != key_bytes)
+        return VIEW(
+            "the salted password must be 32 bytes for SCRAM-SHA-256, and 64 for SCRAM-SHA-512");
     return VIEW_NULL;
 }
 
@@ -122,7 +132,7 @@ static enum step_result scram_upsert(
     result->error_code = scram_check(s, in->name, in->mechanism);
     result->error_message = scram_says(result->error_code);
     if (result->error_code == KAFKA_NONE) {
-        result->error_message = scram_problem(in->mechanism, &given);
+        result->error_message = scram_problem(in, &given);
         if (!result->error_message.null) result->error_code = KAFKA_UNACCEPTABLE_CREDENTIAL;
     }
     if (result->error_code != KAFKA_NONE) return STEP_DONE;

@@ -69,13 +69,16 @@ static const char *alter(struct cluster_rig *rig, struct asking asking)
 #define REMOVE(...)                                                                                \
     .deletions = (deletion_in[]){__VA_ARGS__},                                                     \
     .deletion_count = ARRAY_SIZE(((deletion_in[]){__VA_ARGS__}))
-#define ALTER(rig, ...) alter((rig), (struct asking){__VA_ARGS__})
-#define USER(user, how, times)                                                                     \
+#define ALTER(rig, ...)        alter((rig), (struct asking){__VA_ARGS__})
+#define USER(user, how, times) SIZED(user, how, times, VIEW("salt"), (how) == 2 ? 64 : 32)
+#define SIZED(user, how, times, salt_view, password_bytes)                                         \
     {.name = VIEW(user),                                                                           \
      .mechanism = (how),                                                                           \
      .iterations = (times),                                                                        \
-     .salt = VIEW("salt"),                                                                         \
-     .salted_password = VIEW("password")}
+     .salt = (salt_view),                                                                          \
+     .salted_password = view_of(filler, password_bytes)}
+
+static const uint8_t filler[1025] = "password";
 
 static void test_scram(void **unused)
 {
@@ -110,6 +113,12 @@ static void test_scram(void **unused)
                                         USER("f", 3, 4096), USER("g", 0, 4096))),
                         "0: =93 d=93 e=93 f=33 g=33");
     assert_string_equal(ALTER(&rig, REMOVE(a, {.name = VIEW("c"), .mechanism = 1})), "1: a=0 c=91");
+    assert_string_equal(
+        ALTER(&rig, SET(SIZED("h", 1, 4096, view_of(filler, 1024), 32),
+                        SIZED("i", 1, 4096, view_of(filler, 1025), 32),
+                        SIZED("j", 1, 4096, VIEW("salt"), 0), SIZED("k", 1, 4096, VIEW("salt"), 64),
+                        SIZED("l", 2, 4096, VIEW("salt"), 32))),
+        "1: h=0 i=93 j=93 k=93 l=93");
     assert_string_equal(ALTER(&rig, .deletion_count = 0), "0:");
     cluster_resign(rig.cluster, rig.offset);
     struct alter_user_scram_credentials_request in = {0};

@@ -12,7 +12,8 @@ pytestmark = pytest.mark.logs_errors("metadata changes are rejected with REQUEST
 
 
 def add_users(count, salt_bytes):
-    credential = {"Mechanism": 1, "Iterations": 4096, "Salt": bytes(salt_bytes), "SaltedPassword": b"p"}
+    """They are imported, because only such a credential can have a large salt."""
+    credential = {"Mechanism": 1, "Iterations": -1, "Salt": bytes(salt_bytes), "_tags": {10088: (4096).to_bytes(4, "big") + bytes(64)}}
     return lambda n: ("AlterUserScramCredentials", 0, {"Upsertions": [{"Name": f"{n}-{i}", **credential} for i in range(count)]})
 
 

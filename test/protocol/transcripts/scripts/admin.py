@@ -56,8 +56,8 @@ def script_scram(side):
     def alter(put=(), drop=()):
         side.ask("AlterUserScramCredentials", 0, {"Upsertions": [{"Name": n, "Mechanism": m, "Iterations": i, "Salt": s, "SaltedPassword": p} for n, m, i, s, p in put],
                                                   "Deletions": [{"Name": n, "Mechanism": m} for n, m in drop]})
-    alter([("ann", 1, 4096, salt, salted), ("bob", 2, 8192, salt, salted)])
-    for put in (("", 1, 4096, salt, salted), ("cat", 0, 4096, salt, salted), ("cat", 3, 4096, salt, salted), ("cat", 1, 4095, salt, salted), ("cat", 1, 16385, salt, salted), ("cat", 1, 0, salt, salted), ("cat", 2, 4096, salt, salted),
+    alter([("ann", 1, 4096, salt, salted), ("bob", 2, 8192, salt, salted * 2)])
+    for put in (("", 1, 4096, salt, salted), ("cat", 0, 4096, salt, salted), ("cat", 3, 4096, salt, salted), ("cat", 1, 4095, salt, salted), ("cat", 1, 16385, salt, salted), ("cat", 1, 0, salt, salted), ("cat", 2, 4096, salt, salted * 2),
                 ("cat", 1, 4096, b"", salted)):
         alter([put])
     alter([("dan", 1, 4096, salt, salted), ("dan", 1, 4096, salt, salted)])
