@@ -419,21 +419,17 @@ static struct view upgrade_kraft(void *context, bool validate_only)
     return raft_upgrade(controller_raft(context), validate_only);
 }
 
-/* The ids in controller.quorum.voters, without this node's. */
-static uint32_t other_static_voters(struct controller *c, int32_t ids[QUORUM_VOTERS_MAX])
+static int32_t voter_id(void *context, uint32_t index)
 {
-    uint32_t count, others = 0;
-    struct view text = broker_setting(c->node, VIEW("controller.quorum.voters"));
-    const struct quorum_voter *voters = quorum_voters_parse(text, VIEW_EMPTY, &c->arena, &count);
-    for (uint32_t i = 0; voters != NULL && i < count; i++)
-        if (voters[i].id != c->node->options.node_id) ids[others++] = voters[i].id;
-    return others;
+    uint32_t count = 0;
+    const struct quorum_voter *voters =
+        quorum_voters(raft_quorum(controller_raft(context)), &count);
+    return index < count ? voters[index].id : -1;
 }
 
 static struct cluster *controller_cluster(struct controller *c)
 {
     struct node *node = c->node;
-    int32_t voters[QUORUM_VOTERS_MAX];
     struct cluster_options options = {
         .node_id = node->options.node_id,
         .cluster_id = node_cluster_id(node),
@@ -447,12 +443,11 @@ static struct cluster *controller_cluster(struct controller *c)
         .static_config = node->options.setting,
         .static_context = node->options.setting_context,
         .scram_keys = scram_keys,
-        .static_voters = voters,
-        .static_voter_count = other_static_voters(c, voters),
         .upgrade_kraft = upgrade_kraft,
-        .upgrade_context = c,
+        .voter_id = voter_id,
+        .quorum_context = c,
     };
-    return c->arena.failed ? NULL : cluster_new(node->mem, &options);
+    return cluster_new(node->mem, &options);
 }
 
 int controller_open(struct node *node,

@@ -95,15 +95,9 @@ struct cluster *cluster_new(struct mem *mem, const struct cluster_options *optio
     map_init(&cluster->contacts, mem, options->seed + 101);
     cluster->image = image_new(mem, options->seed);
     cluster->cluster_id = mem_get(mem, options->cluster_id.size + 1);
-    cluster->voters = mem_get(mem, (options->static_voter_count + 1) * sizeof(int32_t));
-    if (cluster->image == NULL || cluster->cluster_id == NULL || cluster->voters == NULL)
-        return cluster_free(cluster);
+    if (cluster->image == NULL || cluster->cluster_id == NULL) return cluster_free(cluster);
     memcpy(cluster->cluster_id, options->cluster_id.data, options->cluster_id.size);
     cluster->options.cluster_id = view_of(cluster->cluster_id, options->cluster_id.size);
-    if (options->static_voter_count > 0)
-        memcpy(cluster->voters, options->static_voters,
-               options->static_voter_count * sizeof(cluster->voters[0]));
-    cluster->options.static_voters = cluster->voters;
     return cluster;
 }
 
@@ -135,7 +129,6 @@ struct cluster *cluster_free(struct cluster *cluster)
     map_free(&cluster->contacts);
     image_free(cluster->image);
     mem_put(mem, cluster->cluster_id, cluster->options.cluster_id.size + 1);
-    mem_put(mem, cluster->voters, (cluster->options.static_voter_count + 1) * sizeof(int32_t));
     mem_put(mem, cluster, sizeof(*cluster));
     return NULL;
 }

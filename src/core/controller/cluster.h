@@ -60,15 +60,15 @@ struct cluster_options {
     /* The id of this process's broker, -1 if none. It need not wait for the session of its previous
      * run, because the lock on its directory proves that one dead (decisions.md, 1). */
     int32_t own_broker_id;
-    const int32_t *static_voters; /* Of controller.quorum.voters; empty with a dynamic quorum. */
-    uint32_t static_voter_count;
     uint64_t seed; /* Of the image's hash maps. */
     config_lookup
         *static_config; /* server.properties of this node: values by Kafka's broker name. */
     void *static_context;
     /* Raises kraft.version to 1, or returns why not. May be NULL. */
     struct view (*upgrade_kraft)(void *context, bool validate_only);
-    void *upgrade_context;
+    /* The id at this index of the newest voter set, committed or not; -1 after the last. May be NULL. */
+    int32_t (*voter_id)(void *context, uint32_t index);
+    void *quorum_context; /* Of both. */
     /* Both keys of a salted password: RFC 5802. Needed by cluster_alter_scram(). */
     void (*scram_keys)(int8_t mechanism, struct view salted, struct cluster_scram_keys *out);
 };

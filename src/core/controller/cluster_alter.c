@@ -65,9 +65,7 @@ static bool alter_known_broker(const struct cluster *cluster, int64_t id)
     if (id != (int32_t)id) return false;
     if (image_broker(cluster->image, (int32_t)id) != NULL) return true;
     if (image_controller(cluster->image, (int32_t)id) != NULL) return true;
-    for (uint32_t i = 0; i < cluster->options.static_voter_count; i++)
-        if (cluster->options.static_voters[i] == (int32_t)id) return true;
-    return false;
+    return cluster_is_voter(cluster, (int32_t)id);
 }
 
 /* What the broker that was asked says to a setting. */
@@ -214,7 +212,7 @@ static bool alter_check_broker(struct alter *alter)
     return alter_judge_all(alter);
 }
 
-/* Items of `match`: one attribute of clients, "=", and a pattern. */
+/* Items of `match`: one attribute of clients, "=", and a pattern that may contain "=". */
 static bool alter_check_match(struct alter *alter, struct view value)
 {
     static const char *const attributes[] = {"client_instance_id",    "client_id",
@@ -222,15 +220,13 @@ static bool alter_check_match(struct alter *alter, struct view value)
                                              "client_source_address", "client_source_port"};
     struct view rest = config_list(value), item;
     while (config_list_next(&rest, &item)) {
-        uint32_t at = 0, signs = 0;
-        for (uint32_t i = 0; i < item.size; i++) {
-            if (item.data[i] != '=') continue;
-            if (signs++ == 0) at = i;
-        }
+        uint32_t at = 0;
+        while (at < item.size && item.data[at] != '=')
+            at++;
         bool known = false;
         for (size_t i = 0; i < ARRAY_SIZE(attributes); i++)
             known = known || view_is(view_of(item.data, at), attributes[i]);
-        if (signs == 1 && known) {
+        if (at < item.size && known) {
             struct view pattern = view_of(item.data + at + 1, item.size - at - 1);
             const struct step_caller *caller = &alter->step->caller;
             if (caller->judge == NULL) continue;

@@ -61,14 +61,30 @@ static struct view update_nodes_fault(const struct update *update,
     return VIEW_NULL;
 }
 
+static int32_t voter_at(const struct cluster *cluster, uint32_t index)
+{
+    const struct cluster_options *options = &cluster->options;
+    return options->voter_id == NULL ? -1 : options->voter_id(options->quorum_context, index);
+}
+
+bool cluster_is_voter(const struct cluster *cluster, int32_t id)
+{
+    for (uint32_t i = 0; voter_at(cluster, i) >= 0; i++)
+        if (voter_at(cluster, i) == id) return true;
+    return false;
+}
+
+/* Only its registration says which levels another voter can run. */
 static struct view update_controllers_fault(const struct update *update)
 {
-    const struct cluster_options *options = &update->cluster->options;
+    const struct cluster *cluster = update->cluster;
     struct arena *arena = update->step->arena;
-    for (uint32_t i = 0; i < options->static_voter_count; i++)
-        if (image_controller(update->cluster->image, options->static_voters[i]) == NULL)
-            return JOIN(arena, VIEW("controller "), join_number(arena, options->static_voters[i]),
+    for (uint32_t i = 0; voter_at(cluster, i) >= 0; i++) {
+        int32_t id = voter_at(cluster, i);
+        if (id != cluster->options.node_id && image_controller(cluster->image, id) == NULL)
+            return JOIN(arena, VIEW("controller "), join_number(arena, id),
                         VIEW(" has not registered"));
+    }
     return VIEW_NULL;
 }
 
@@ -116,7 +132,7 @@ static struct view update_kraft(const struct update *update, int16_t level, bool
     if (level == update->cluster->kraft_version) return VIEW_NULL;
     if (level == 0 || options->upgrade_kraft == NULL)
         return VIEW("kraft.version can only be raised from 0 to 1");
-    return options->upgrade_kraft(options->upgrade_context, validate_only);
+    return options->upgrade_kraft(options->quorum_context, validate_only);
 }
 
 /* Why one update cannot be, or the null view. */
@@ -317,6 +333,10 @@ enum step_result cluster_unregister_controller(struct cluster *cluster,
     } else if (in->controller_id == cluster->options.node_id) {
         out->error_code = KAFKA_INVALID_REQUEST;
         out->error_message = VIEW("the active controller cannot be unregistered");
+    } else if (cluster_is_voter(cluster, in->controller_id)) {
+        out->error_code = KAFKA_INVALID_REQUEST;
+        out->error_message = VIEW(
+            "a voter cannot be unregistered; use `dohle cluster remove-controller ID --unregister`");
     } else if (image_metadata_version(cluster->image) < FEATURE_METADATA_UNREGISTER_CONTROLLER) {
         out->error_code = KAFKA_UNSUPPORTED_VERSION;
         out->error_message =

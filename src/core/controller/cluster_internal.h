@@ -59,9 +59,8 @@ struct cluster_contact {
 
 struct cluster {
     struct mem *mem;
-    struct cluster_options options; /* With views into `cluster_id` and `voters`. */
+    struct cluster_options options; /* With a view into `cluster_id`. */
     uint8_t *cluster_id;
-    int32_t *voters;
     struct image *image;
     struct map softs;
     struct map contacts;
@@ -217,6 +216,8 @@ struct view cluster_topic_configs_fault(struct cluster *cluster,
 /* A topic's effective settings. */
 bool cluster_topic_unclean(const struct cluster *cluster, struct view topic);
 int32_t cluster_topic_min_insync(const struct cluster *cluster, struct view topic);
+
+bool cluster_is_voter(const struct cluster *cluster, int32_t id);
 
 /* Settings of the node itself, with the table's default. */
 int64_t cluster_static_number(const struct cluster *cluster, struct view name);
