@@ -43,6 +43,7 @@ struct node_options {
     int32_t node_id;
     const char *const *log_dirs; /* Absolute paths. */
     uint32_t log_dir_count;
+    const char *working_dir; /* Where relative paths in dynamic configs begin; NULL: at the root. */
     /* The index of metadata.log.dir in `log_dirs`. If it is not one of log.dirs, it follows them.
      */
     uint32_t metadata_dir;

@@ -85,13 +85,45 @@ static const char *judge_threads(const struct node *node, struct view name, int6
     return NULL;
 }
 
+/* Takes the next name off the front of a path. Empty at its end. */
+static struct view next_component(struct view *path)
+{
+    while (path->size > 0) {
+        const uint8_t *slash = memchr(path->data, '/', path->size);
+        struct view name =
+            view_of(path->data, slash == NULL ? path->size : (uint32_t)(slash - path->data));
+        uint32_t taken = MIN(name.size + 1, path->size);
+        *path = view_of(path->data + taken, path->size - taken);
+        if (name.size > 0 && !view_is(name, ".")) return name;
+    }
+    return VIEW_EMPTY;
+}
+
+static bool take_path_prefix(struct view *path, struct view prefix)
+{
+    for (struct view name; (name = next_component(&prefix)).size > 0;)
+        if (!view_equal(name, next_component(path))) return false;
+    return true;
+}
+
+/* Does an item of cordoned.log.dirs name this log directory? It may be relative, like log.dirs. */
+static bool cordons(const struct node *node, struct view item, const char *log_dir)
+{
+    struct view rest = view_of_string(log_dir);
+    if (view_is(item, "*")) return true;
+    if (item.size == 0) return false;
+    if (item.data[0] != '/' && !take_path_prefix(&rest, view_of_string(node->options.working_dir)))
+        return false;
+    return take_path_prefix(&rest, item) && next_component(&rest).size == 0;
+}
+
 static const char *judge_cordons(const struct node *node, struct view value)
 {
     struct view rest = config_list(value), item;
     while (config_list_next(&rest, &item)) {
-        bool known = view_is(item, "*");
+        bool known = false;
         for (uint32_t i = 0; i < node->options.log_dir_count; i++)
-            known = known || view_is(item, node->options.log_dirs[i]);
+            known = known || cordons(node, item, node->options.log_dirs[i]);
         if (!known) return "every directory must be in log.dirs";
     }
     return NULL;
@@ -190,8 +222,9 @@ static void apply_cordons(struct node *node)
     for (uint32_t i = 0; i < logs_dir_count(node->logs); i++) {
         struct log_dir_info info;
         logs_dir_info(node->logs, i, &info);
-        bool cordoned =
-            config_list_has(names, VIEW("*")) || config_list_has(names, view_of_string(info.path));
+        bool cordoned = false;
+        for (struct view rest = config_list(names), item; config_list_next(&rest, &item);)
+            cordoned = cordoned || cordons(node, item, info.path);
         changed = changed || cordoned != info.cordoned;
         logs_dir_cordon(node->logs, i, cordoned);
     }

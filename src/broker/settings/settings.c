@@ -238,6 +238,15 @@ static bool same_path(const char *a, const char *b)
     return a[strspn(a, "/")] == '\0' && b[strspn(b, "/")] == '\0';
 }
 
+/* A node whose paths are all absolute needs none. */
+static void read_working_dir(struct settings *settings)
+{
+    char folder[PATH_MAX];
+    if (getcwd(folder, sizeof(folder)) != NULL)
+        settings->working_dir =
+            settings_absolute_path(settings, "log.dirs", view_of_string(folder));
+}
+
 static void read_log_dirs(struct settings *settings, const struct settings_source *source)
 {
     const char *name = is_given(settings, "log.dirs") ? "log.dirs" : "log.dir";
@@ -339,6 +348,7 @@ bool settings_load(struct settings *settings,
     check_ids(settings);
     check_roles(settings);
     check_limits(settings);
+    read_working_dir(settings);
     read_log_dirs(settings, source);
     settings_listeners(settings);
     read_metadata_dir(settings, source);

@@ -42,6 +42,7 @@ struct settings {
     bool loopback;                      /* `listeners` is not given. */
     const char *log_dirs[LOG_DIRS_MAX]; /* Absolute. */
     uint32_t log_dir_count;
+    const char *working_dir; /* NULL if it does not exist. */
     uint32_t metadata_dir;             /* As in struct node_options. */
     const struct tier_options *tier;   /* Likewise. */
     struct tier_keyring *tier_keyring; /* On the heap, if tiered storage is encrypted. */

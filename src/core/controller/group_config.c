@@ -67,6 +67,17 @@ static struct view override_fault(const struct cluster_config_context *context,
     return VIEW_NULL;
 }
 
+/* config_check() leaves this out, because it also judges stored values. */
+static struct view dead_letter_topic_fault(struct arena *arena,
+                                           const struct cluster_override *override)
+{
+    struct view topic = config_trim(override->value);
+    if (!view_is(override->name, "errors.deadletterqueue.topic.name") || topic.size == 0)
+        return VIEW_NULL;
+    struct view fault = cluster_topic_name_fault(topic);
+    return fault.null ? fault : JOIN(arena, override->name, VIEW(": "), fault);
+}
+
 struct group_settings {
     const struct cluster_config_context *context;
     struct arena *arena;
@@ -105,6 +116,7 @@ struct view group_config_fault(const struct cluster_config_context *context,
     struct group_settings settings = {context, arena, group, overrides, count};
     for (uint32_t i = 0; i < count; i++) {
         struct view fault = override_fault(context, arena, &overrides[i]);
+        if (fault.null) fault = dead_letter_topic_fault(arena, &overrides[i]);
         if (!fault.null) return fault;
     }
     for (uint32_t i = 0; i < ARRAY_SIZE(pairs); i++)

@@ -32,5 +32,6 @@ ACCEPTED = [
     (r"admin.quotas", r"\"a\"}.*\"b\"}", r"", "an entity of two users: refused, where Kafka's map keeps one"),
     (r"admin.quotas", r"^AlterClientQuotas v. .*ann.*ann", r"Entries$", "an entity that is named twice: refused twice, where Kafka's map keeps one"),
     (r"transactions.commit_after_abort", r"^EndTxn v5 .*Committed\": true", r"^\.ErrorCode$", "PRODUCER_FENCED, from which clients recover (KAFKA-20785)"),
+    (r"group_settings.values", r"errors.deadletterqueue.topic.name.*group-01", r"\.Error(Code|Message)$", "an illegal topic name is refused, as from Kafka 4.4.1 (7d157e1cf61)"),
     (r"admin.controller", r"node.id", r"", "a setting that cannot change at run time: our controller refuses it too, Kafka's trusts its brokers to"),
 ]
