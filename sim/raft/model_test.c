@@ -216,6 +216,24 @@ static void a_voter_reports_its_new_endpoint(void **state)
     finish(model);
 }
 
+static void an_address_that_leads_to_another_node_is_never_stored(void **state)
+{
+    struct model *model = settled((struct model_options){.voters = 3, .dynamic = true});
+    struct quorum_unreached unreached[QUORUM_VOTERS_MAX + 1];
+    uint32_t count = 0;
+    for (int32_t id = 0; id < 3; id++) {
+        model->nodes[id].port = (uint16_t)((id + 1) % 3 + MODEL_NODES);
+        model_crash(&model->nodes[id], 0);
+        model_run(model, LONG_MS);
+        assert_true(model_settle(model));
+        assert_int_equal(quorum_unreached_voters(model_leader(model)->quorum, unreached), id + 1);
+    }
+    const struct quorum_voter *voters = quorum_voters(model->nodes[4].quorum, &count);
+    for (uint32_t i = 0; i < count; i++)
+        assert_int_equal(voters[i].endpoints[0].port, voters[i].id);
+    finish(model);
+}
+
 static void a_sick_leader_resigns_and_still_follows(void **state)
 {
     for (enum disk_condition condition = DISK_SLOW; condition <= DISK_HUNG; condition++) {
@@ -412,6 +430,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(one_of_two_voters_completes_its_own_removal),
         cmocka_unit_test(a_wiped_voter_joins_again_under_its_new_directory_id),
         cmocka_unit_test(a_voter_reports_its_new_endpoint),
+        cmocka_unit_test(an_address_that_leads_to_another_node_is_never_stored),
         cmocka_unit_test(a_sick_leader_resigns_and_still_follows),
         cmocka_unit_test(a_sick_voter_leaves_an_election_to_the_others),
         cmocka_unit_test(a_sick_leader_stays_unless_a_majority_is_better_off),

@@ -71,7 +71,7 @@ static bool is_checked_here(enum problem problem)
            problem == PROBLEM_DISK_SLOW || problem == PROBLEM_LOG_DIRECTORY_OFFLINE ||
            problem == PROBLEM_PARTITION_OFFLINE || problem == PROBLEM_PARTITION_UNDER_REPLICATED ||
            problem == PROBLEM_QUORUM_NO_LEADER || problem == PROBLEM_RECORDS_SET_ASIDE ||
-           problem == PROBLEM_CONTROLLER_NOT_VOTER;
+           problem == PROBLEM_CONTROLLER_NOT_VOTER || problem == PROBLEM_VOTER_ADDRESS_UNREACHABLE;
 }
 
 static void add_note(struct health *health, const char *text)
@@ -202,18 +202,23 @@ static enum problem problem_of_disk(const char *line)
     return strstr(state, "hung") != NULL ? PROBLEM_DISK_HUNG : PROBLEM_DISK_SLOW;
 }
 
-/* Dohle's leader lists the sick metadata directories, a line "node ID: ..." for each, and other
- * problems as "quorum: ...". */
+/* Dohle's leader lists the sick metadata directories, a line "node ID: ..." for each, the
+ * unreachable addresses as "voter ID ...", and other problems as "quorum: ...". */
 static void report_leader_problems(struct health *health, const struct quorum_samples *quorum)
 {
     struct view lines = quorum->last->error_message;
-    char line[300];
+    struct view address_problem =
+        view_of_string(problem_defs[PROBLEM_VOTER_ADDRESS_UNREACHABLE].name);
+    bool has_addresses = quorum->list != NULL && has_name(quorum->list, address_problem);
+    char line[400];
     for (uint32_t at = 0, size = 0; at < lines.size; at += size + 1) {
         const uint8_t *end = memchr(lines.data + at, '\n', lines.size - at);
         size = end == NULL ? lines.size - at : (uint32_t)(end - lines.data) - at;
         (void)snprintf(line, sizeof(line), "%.*s", (int)size, (const char *)lines.data + at);
         if (strncmp(line, "quorum: ", 8) == 0)
             report_quorum_problem(health, quorum, PROBLEM_QUORUM_DIVERGED, line);
+        if (strncmp(line, "voter ", 6) == 0 && !has_addresses)
+            report_quorum_problem(health, quorum, PROBLEM_VOTER_ADDRESS_UNREACHABLE, line);
         if (strncmp(line, "node ", 5) != 0) continue;
         int32_t node = (int32_t)strtol(line + 5, NULL, 10);
         if (quorum->list == NULL ? !cluster_health_brokers_know_disks(health, node)

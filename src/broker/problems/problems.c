@@ -76,12 +76,24 @@ static void check_set_aside(struct subject subject, const struct node *node, uin
                node->options.log_dirs[index], count, count == 1 ? "y" : "ies");
 }
 
+static void check_voter_addresses(struct subject subject, const struct quorum *quorum)
+{
+    struct quorum_unreached voters[QUORUM_VOTERS_MAX + 1];
+    uint32_t count = quorum_unreached_voters(quorum, voters);
+    for (uint32_t i = 0; i < count; i++)
+        report(subject, PROBLEM_VOTER_ADDRESS_UNREACHABLE,
+               "it has not reached voter %d at the advertised address %.*s:%u", voters[i].id,
+               (int)voters[i].address.host.size, (const char *)voters[i].address.host.data,
+               voters[i].address.port);
+}
+
 static void check_quorum(struct subject subject, const struct node *node)
 {
     struct raft *raft = node->process->raft;
     if (node->process->state > PROCESS_SERVING || !raft_loaded(raft)) return;
     const struct quorum *quorum = raft_quorum(raft);
     int64_t now_ms = io_now_ms(node->io);
+    check_voter_addresses(subject, quorum);
     if (quorum_refusal(quorum).leader_id >= 0) {
         report(subject, PROBLEM_QUORUM_DIVERGED,
                "it refuses to follow node %d, which lacks metadata that it has committed",

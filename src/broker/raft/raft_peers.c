@@ -89,9 +89,12 @@ static bool stays_behind(struct raft_peer *peer, int16_t error)
     return behind && now_ms - peer->behind_ms > 2 * raft->config.fetch_timeout_ms;
 }
 
-static void note_outcome(struct raft_peer *peer, const struct net_response *response, int16_t error)
+static void note_outcome(struct raft_peer *peer,
+                         const struct net_response *response,
+                         const struct quorum_update *update)
 {
     struct node *node = peer->raft->node;
+    int16_t error = update->error;
     bool rejected = needs_operator(error), behind = stays_behind(peer, error);
     const char *failure = response->status == NET_CALL_UNSUPPORTED_VERSION ? "" : response->error;
     if (error == KAFKA_UNKNOWN_LEADER_EPOCH && peer->channel == QUORUM_CHANNEL_FETCH)
@@ -102,11 +105,17 @@ static void note_outcome(struct raft_peer *peer, const struct net_response *resp
     (void)snprintf(peer->error, sizeof(peer->error), "%s%s",
                    rejected ? kafka_error_name(error) : failure,
                    behind ? FORMATTED_AGAIN : likely_cause(peer, error));
-    if ((!rejected && !behind) || !raft_may_warn(peer->raft)) return;
+    if ((!rejected && !behind && update->unreached == NULL) || !raft_may_warn(peer->raft)) return;
     struct net_endpoint to = net_client_status(peer->client).endpoint;
-    say(node->say, SAY_WARN, SAY_IN_CONTROLLER, "the controller at %.*s:%u rejected %s: %s",
-        (int)to.host.size, (const char *)to.host.data, to.port, wire_api(peer->call.api_key)->name,
-        peer->error);
+    if (update->unreached != NULL)
+        say(node->say, SAY_WARN, SAY_IN_CONTROLLER,
+            "voter %d advertises %.*s:%u, but was not reached there: %s" SEE_VOTER_ADDRESS_UNREACHABLE,
+            update->unreached->id, (int)to.host.size, (const char *)to.host.data, to.port,
+            peer->error[0] != '\0' ? peer->error : kafka_error_name(error));
+    else
+        say(node->say, SAY_WARN, SAY_IN_CONTROLLER, "the controller at %.*s:%u rejected %s: %s",
+            (int)to.host.size, (const char *)to.host.data, to.port,
+            wire_api(peer->call.api_key)->name, peer->error);
 }
 
 /* A batch that this node has committed is fetched only to compare the two histories. A corrupt copy
@@ -139,7 +148,7 @@ static void peer_done(struct net_call *call, struct net_response *response)
     struct quorum_update update =
         quorum_response(raft->quorum, raft_event(raft, &storage), peer->channel, response->body,
                         response->status == NET_CALL_UNSUPPORTED_VERSION);
-    note_outcome(peer, response, update.error);
+    note_outcome(peer, response, &update);
     raft_follow(raft, &update);
     process_wake_metadata(raft->node->process);
 }

@@ -25,6 +25,18 @@ static void restore(struct quorum *q,
         q->role = QUORUM_CANDIDATE;
 }
 
+/* controller.quorum.voters may have newer addresses than the voter set of a dynamic quorum. */
+static struct voter_set *copy_servers(struct mem *mem, const struct quorum_options *options)
+{
+    struct quorum_voter servers[QUORUM_VOTERS_MAX] = {};
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < options->bootstrap_server_count; i++)
+        servers[count++] = options->bootstrap_servers[i];
+    for (uint32_t i = 0; i < options->voter_count && count < QUORUM_VOTERS_MAX; i++)
+        servers[count++] = options->voters[i];
+    return quorum_voters_copy(mem, servers, count, -1);
+}
+
 struct quorum *quorum_new(struct mem *mem,
                           const struct quorum_options *options,
                           const struct quorum_stored *stored,
@@ -63,11 +75,10 @@ struct quorum *quorum_new(struct mem *mem,
         memcpy(cluster_id, options->cluster_id.data, options->cluster_id.size);
     q->cluster_id = view_of(cluster_id, options->cluster_id.size);
     q->self = quorum_voters_copy(mem, &options->self, 1, -1);
-    q->bootstrap_servers =
-        quorum_voters_copy(mem, options->bootstrap_servers, options->bootstrap_server_count, -1);
+    q->servers = copy_servers(mem, options);
     struct voter_set *set = quorum_voters_copy(mem, options->voters, options->voter_count, -1);
     if (set != NULL) list_append(&q->sets, &set->link);
-    if (q->self == NULL || q->bootstrap_servers == NULL || set == NULL || cluster_id == NULL)
+    if (q->self == NULL || q->servers == NULL || set == NULL || cluster_id == NULL)
         return quorum_free(q);
     restore(q, stored, log);
     q->persisted_epoch = q->epoch;
@@ -88,10 +99,11 @@ struct quorum *quorum_free(struct quorum *quorum)
     list_foreach (link, &quorum->sets)
         quorum_voters_free(quorum->mem, container_of(link, struct voter_set, link));
     quorum_voters_free(quorum->mem, quorum->self);
-    quorum_voters_free(quorum->mem, quorum->bootstrap_servers);
+    quorum_voters_free(quorum->mem, quorum->servers);
     quorum_voters_free(quorum->mem, quorum->reported);
     quorum_voters_free(quorum->mem, quorum->change.voters);
     quorum_replicas_expire(quorum, INT64_MAX);
+    quorum_addresses_expire(quorum, INT64_MAX);
     if (quorum->cluster_id.data != NULL)
         mem_put(quorum->mem, (void *)(uintptr_t)quorum->cluster_id.data,
                 quorum->cluster_id.size + 1);
@@ -173,7 +185,7 @@ struct quorum_endpoint quorum_leader_address(const struct quorum *quorum)
 {
     if (quorum_is_refused(quorum, quorum->epoch, quorum->leader_id))
         return (struct quorum_endpoint){0};
-    return quorum->role == QUORUM_LEADER ? quorum_self(quorum)->endpoints[0] : quorum->leader;
+    return quorum->role == QUORUM_LEADER ? *quorum_own_endpoint(quorum) : quorum->leader;
 }
 
 const char *quorum_failure(const struct quorum *quorum)

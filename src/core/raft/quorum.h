@@ -294,6 +294,17 @@ bool quorum_is_split(const struct quorum *quorum, int64_t now_ms);
  * another directory id. -1: none. */
 int32_t quorum_take_other_quorum(struct quorum *quorum);
 
+/* An advertised address at which the leader has not reached its voter, and that it does not store.
+ * The views are valid until the next event. */
+struct quorum_unreached {
+    int32_t id;
+    struct quorum_endpoint address;
+};
+
+/* Returns their count, which is 0 unless this node is the leader. */
+uint32_t quorum_unreached_voters(const struct quorum *quorum,
+                                 struct quorum_unreached out[static QUORUM_VOTERS_MAX + 1]);
+
 /* A literal that says why this node must stop, or NULL. */
 const char *quorum_failure(const struct quorum *quorum);
 

@@ -41,7 +41,10 @@ void *quorum_list_of_one(struct arena *arena,
 
 const struct quorum_endpoint *quorum_leader_endpoint(const struct quorum *q, struct view listener)
 {
-    if (q->leader_id == quorum_self(q)->id) return quorum_voter_endpoint(quorum_self(q), listener);
+    if (q->leader_id == quorum_self(q)->id)
+        return view_equal(listener, quorum_listener(q))
+                   ? quorum_own_endpoint(q)
+                   : quorum_voter_endpoint(quorum_self(q), listener);
     if (q->leader.host.size > 0 && view_equal(listener, q->leader.name)) return &q->leader;
     return quorum_voter_endpoint(quorum_voters_find(quorum_set(q), q->leader_id), listener);
 }

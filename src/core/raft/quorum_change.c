@@ -79,7 +79,7 @@ static struct verdict begin(struct quorum *q,
     q->change.deadline_ms = 0;
     q->change.awaited = awaited;
     q->change.ack_on_append = false;
-    q->channels[QUORUM_CHANNEL_PROBE] = (struct quorum_channel){0};
+    if (state == VOTERS_PROBING) q->channels[QUORUM_CHANNEL_PROBE] = (struct quorum_channel){0};
     return ACCEPT;
 }
 
@@ -126,9 +126,42 @@ static bool new_voter_can_write(const struct quorum *q, const struct quorum_even
     return quorum_disk_of(q, event, set->voters[set->count - 1].id) < DISK_FULL;
 }
 
+/* The static voters, with what they have reported of themselves in this epoch. */
+static const struct voter_set *reported_voters(const struct quorum *q)
+{
+    return q->reported != NULL ? q->reported : quorum_set(q);
+}
+
+static int16_t store_update(struct quorum *q, const struct quorum_voter *voter)
+{
+    const struct quorum_voter *listed = quorum_voters_find(quorum_set(q), voter->id);
+    if (!quorum_voter_matches(listed, voter->id, voter->directory)) return KAFKA_VOTER_NOT_FOUND;
+    if (q->kraft_version > 0) {
+        if (quorum_voter_equal(listed, voter)) return KAFKA_NONE;
+        return begin(q, VOTERS_APPENDING, set_with(q, quorum_set(q), voter->id, voter), false)
+            .error;
+    }
+    struct voter_set *set = set_with(q, reported_voters(q), voter->id, voter);
+    if (set == NULL) return KAFKA_REQUEST_TIMED_OUT;
+    quorum_voters_free(q->mem, q->reported);
+    q->reported = set;
+    return KAFKA_NONE;
+}
+
+/* If that fails, the voter asks again. */
+static void store_new_address(struct quorum *q)
+{
+    const struct quorum_voter *voter = quorum_address_to_store(q);
+    if (voter == NULL || !quorum_leads(q) || !can_change(q)) return;
+    (void)store_update(q, voter);
+    quorum_address_forget(q, voter->id);
+}
+
 void quorum_change_tick(struct quorum *q, const struct quorum_event *event)
 {
     struct quorum_change *change = &q->change;
+    quorum_addresses_expire(q, event->now_ms);
+    store_new_address(q);
     if (change->state == VOTERS_PROBING && !new_voter_has_caught_up(q))
         quorum_change_end(
             q, KAFKA_REQUEST_TIMED_OUT,
@@ -192,13 +225,25 @@ static struct verdict check_probe(const struct quorum *q,
 
 void quorum_change_probed(struct quorum *q, const struct api_versions_response *response)
 {
-    if (q->change.state != VOTERS_PROBING) return;
+    assert(q->change.state == VOTERS_PROBING);
     struct voter_set *set = q->change.voters;
     struct verdict verdict = check_probe(q, response, &set->voters[set->count - 1]);
     if (verdict.error == KAFKA_NONE)
-        q->change.state = VOTERS_APPENDING;
+        q->change.state = VOTERS_IDENTIFYING;
     else
         quorum_change_end(q, verdict.error, verdict.message);
+}
+
+void quorum_change_identified(struct quorum *q, bool reached)
+{
+    assert(q->change.state == VOTERS_IDENTIFYING);
+    if (reached)
+        q->change.state = VOTERS_APPENDING;
+    else
+        quorum_change_end(
+            q, KAFKA_REQUEST_TIMED_OUT,
+            VIEW(
+                "the node at the endpoint did not respond as the new voter; use the address at which the leader reaches the new voter's controller listener"));
 }
 
 /* ---- requests -------------------------------------------------------------------------------- */
@@ -288,36 +333,24 @@ void quorum_remove_voter(struct quorum *quorum,
     out->error_message = verdict.message;
 }
 
-/* The static voters, with what they have reported of themselves in this epoch. */
-static const struct voter_set *reported_voters(const struct quorum *q)
-{
-    return q->reported != NULL ? q->reported : quorum_set(q);
-}
-
-static int16_t store_update(struct quorum *q, const struct quorum_voter *voter)
+static int16_t check_update(const struct quorum *q, const struct quorum_voter *voter)
 {
     const struct quorum_voter *listed = quorum_voters_find(quorum_set(q), voter->id);
+    if (!supports(voter, q->kraft_version)) return KAFKA_INVALID_REQUEST;
     if (!quorum_voter_matches(listed, voter->id, voter->directory)) return KAFKA_VOTER_NOT_FOUND;
     if (voter->id == quorum_self(q)->id)
         return KAFKA_INVALID_REQUEST; /* It follows the settings. */
-    if (q->kraft_version > 0) {
-        if (quorum_voter_equal(listed, voter)) return KAFKA_NONE;
-        return begin(q, VOTERS_APPENDING, set_with(q, quorum_set(q), voter->id, voter), false)
-            .error;
-    }
     /* An upgrade stores this directory id, and a voter with another one could no longer vote. */
     const struct quorum_replica *replica = quorum_replica_of(q, listed);
-    if (replica != NULL && !uuid_is_zero(replica->directory) &&
+    if (q->kraft_version == 0 && replica != NULL && !uuid_is_zero(replica->directory) &&
         !uuid_equal(replica->directory, voter->directory))
         return KAFKA_VOTER_NOT_FOUND;
-    struct voter_set *set = set_with(q, reported_voters(q), voter->id, voter);
-    if (set == NULL) return KAFKA_REQUEST_TIMED_OUT;
-    quorum_voters_free(q->mem, q->reported);
-    q->reported = set;
     return KAFKA_NONE;
 }
 
-static int16_t update_voter(struct quorum *q, const struct update_raft_voter_request *in)
+static int16_t update_voter(struct quorum *q,
+                            int64_t now_ms,
+                            const struct update_raft_voter_request *in)
 {
     struct quorum_endpoint endpoints[LISTENERS_MAX];
     struct quorum_voter voter = REQUEST_VOTER(in, endpoints);
@@ -328,8 +361,15 @@ static int16_t update_voter(struct quorum *q, const struct update_raft_voter_req
     if (error != KAFKA_NONE) return error;
     if (!is_complete(q, &voter) || voter.kraft_min < 0 || voter.kraft_max < voter.kraft_min)
         return KAFKA_INVALID_REQUEST;
-    if (!can_change(q)) return KAFKA_REQUEST_TIMED_OUT;
-    return supports(&voter, q->kraft_version) ? store_update(q, &voter) : KAFKA_INVALID_REQUEST;
+    error = check_update(q, &voter);
+    if (error != KAFKA_NONE) return can_change(q) ? error : KAFKA_REQUEST_TIMED_OUT;
+    /* The response does not wait for the probe, because the voter fetches nothing meanwhile. */
+    if (quorum_address_differs(q, quorum_voters_find(reported_voters(q), voter.id), &voter)) {
+        quorum_address_requested(q, now_ms, &voter);
+        return KAFKA_REQUEST_TIMED_OUT;
+    }
+    quorum_address_forget(q, voter.id);
+    return can_change(q) ? store_update(q, &voter) : KAFKA_REQUEST_TIMED_OUT;
 }
 
 void quorum_update_voter(struct quorum *quorum,
@@ -337,7 +377,7 @@ void quorum_update_voter(struct quorum *quorum,
                          const struct update_raft_voter_request *in,
                          struct update_raft_voter_response *out)
 {
-    out->error_code = update_voter(quorum, in);
+    out->error_code = update_voter(quorum, event->now_ms, in);
     if (out->error_code == KAFKA_INCONSISTENT_CLUSTER_ID) return;
     if (out->error_code == KAFKA_NONE)
         quorum_replica_seen(quorum, event, in->voter_id, in->voter_directory_id,
@@ -357,6 +397,9 @@ struct view quorum_upgrade(struct quorum *quorum, bool validate_only)
     const struct voter_set *set = reported_voters(quorum);
     if (quorum->kraft_version > 0) return VIEW_NULL;
     if (!quorum_leads(quorum) || !can_change(quorum)) return VIEW(RETRY_LATER);
+    if (quorum_unreached_voters(quorum, (struct quorum_unreached[QUORUM_VOTERS_MAX + 1]){}) > 0)
+        return VIEW(
+            "the leader has not reached a voter at its advertised address; see `dohle cluster health`");
     for (uint32_t i = 0; i < set->count; i++)
         if (set->voters[i].id != self->id && !supports(&set->voters[i], 1))
             return VIEW(

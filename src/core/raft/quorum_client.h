@@ -11,7 +11,7 @@
 
 enum {
     QUORUM_CHANNEL_FETCH, /* To the leader, or in search of it. */
-    QUORUM_CHANNEL_PROBE, /* ApiVersions to a voter that is being added. */
+    QUORUM_CHANNEL_PROBE, /* To an address that is not in the voter set yet. */
     QUORUM_CHANNEL_VOTER, /* And up: one for each voter. */
     QUORUM_CHANNELS = QUORUM_CHANNEL_VOTER + QUORUM_VOTERS_MAX
 };
@@ -52,6 +52,8 @@ enum quorum_update_kind {
 struct quorum_update {
     enum quorum_update_kind kind;
     int16_t error; /* Of the response, for diagnostics. */
+    const struct quorum_voter
+        *unreached; /* Likewise: it is not at the address that it advertises. */
     /* Leave the log and the quorum alone, and only apply the update: of QUORUM_UPDATE_APPEND the
      * batches below `offset`, of QUORUM_UPDATE_SNAPSHOT the whole snapshot. */
     bool bypass;

@@ -1,4 +1,5 @@
 /* quorum_describe.c - who fetches the log and how far each has come: DescribeQuorum. */
+#include "core/join.h"
 #include "core/raft/quorum_answer.h"
 #include "core/raft/quorum_internal.h"
 #include "gen/describe_quorum_request.h"
@@ -89,6 +90,22 @@ static int16_t describe_check(const struct quorum *q, const struct describe_quor
     return quorum_leads(q) ? KAFKA_NONE : KAFKA_NOT_LEADER_OR_FOLLOWER;
 }
 
+/* The lines that `dohle cluster health` reads. Other clients ignore them without an error. */
+static struct view problem_lines(const struct quorum *q, const struct quorum_event *event)
+{
+    if (quorum_is_split(q, event->now_ms)) return VIEW("quorum: " QUORUM_SPLIT_TEXT);
+    struct arena *arena = event->arena;
+    struct view lines = quorum_disk_reports(q, event);
+    struct quorum_unreached voters[QUORUM_VOTERS_MAX + 1];
+    uint32_t count = quorum_unreached_voters(q, voters);
+    for (uint32_t i = 0; i < count && !lines.null; i++)
+        lines = JOIN(arena, lines, lines.size > 0 ? VIEW("\nvoter ") : VIEW("voter "),
+                     join_number(arena, voters[i].id), VIEW(" advertises "), voters[i].address.host,
+                     VIEW(":"), join_number(arena, voters[i].address.port),
+                     VIEW(", where the quorum leader has not reached it"));
+    return lines;
+}
+
 static bool put_topic(const struct quorum *q,
                       const struct quorum_event *event,
                       const struct describe_quorum_request_topic_data *in,
@@ -115,10 +132,8 @@ static bool put_topic(const struct quorum *q,
         to->leader_id = q->leader_id;
         to->leader_epoch = q->epoch;
         to->high_watermark = q->high_watermark;
-        struct view sick = quorum_disk_reports(q, event); /* Clients ignore it without an error. */
-        if (sick.size > 0) to->error_message = sick;
-        if (quorum_is_split(q, event->now_ms))
-            to->error_message = VIEW("quorum: " QUORUM_SPLIT_TEXT);
+        struct view problems = problem_lines(q, event);
+        if (problems.size > 0) to->error_message = problems;
         if (!put_replicas(q, event, to)) return false;
     }
     return true;

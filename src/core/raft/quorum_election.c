@@ -46,6 +46,7 @@ static void enter_role(struct quorum *q, enum quorum_role role, int64_t timeout_
     q->fetcher = (struct quorum_fetcher){0};
     q->reported = quorum_voters_free(q->mem, q->reported);
     quorum_change_end(q, KAFKA_NOT_LEADER_OR_FOLLOWER, VIEW_NULL);
+    quorum_addresses_expire(q, INT64_MAX);
     for (uint32_t i = 0; i < QUORUM_CHANNELS; i++)
         q->channels[i] = (struct quorum_channel){.pending = q->channels[i].pending, .stale = true};
     q->channels[QUORUM_CHANNEL_FETCH].pending = NULL; /* Do not wait for a long poll. */
@@ -76,7 +77,8 @@ static void become_follower(struct quorum *q, const struct quorum_event *event)
 {
     assert(q->leader_id >= 0 && q->leader_id != quorum_self(q)->id);
     enter_role(q, QUORUM_FOLLOWER, event->now_ms + q->config.fetch_timeout_ms);
-    q->fetcher.membership_ms = q->timeout_ms;
+    /* The leader must know of a wrong address before this voter counts as healthy. */
+    q->fetcher.membership_ms = quorum_own_address_is_new(q) ? event->now_ms : q->timeout_ms;
 }
 
 static void become_leader(struct quorum *q, const struct quorum_event *event)

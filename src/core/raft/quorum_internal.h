@@ -57,7 +57,13 @@ struct quorum_fetcher {
     int64_t snapshot_bytes;
 };
 
-enum quorum_change_state { VOTERS_IDLE, VOTERS_PROBING, VOTERS_APPENDING, VOTERS_COMMITTING };
+enum quorum_change_state {
+    VOTERS_IDLE,
+    VOTERS_PROBING,     /* What does the node at an added voter's address support? */
+    VOTERS_IDENTIFYING, /* Is that node the voter? */
+    VOTERS_APPENDING,
+    VOTERS_COMMITTING
+};
 
 /* The leader's one change of the voter set at a time. */
 struct quorum_change {
@@ -70,12 +76,41 @@ struct quorum_change {
     struct view message;
 };
 
+/* A voter's UpdateRaftVoter with an address that the leader has not stored. */
+struct quorum_new_address {
+    struct voter_set *voter; /* One voter; NULL: unused. */
+    bool works;
+    int64_t requested_ms;
+    int64_t due_ms; /* Of the next probe. */
+};
+
+enum quorum_probe_target {
+    PROBE_NONE,
+    PROBE_ADDED_VOTER,
+    PROBE_OTHER_VOTER,
+    PROBE_OWN_STORED,
+    PROBE_OWN_ADVERTISED
+};
+
+/* What the request on QUORUM_CHANNEL_PROBE tries. */
+struct quorum_probe {
+    enum quorum_probe_target target;
+    struct quorum_new_address *address; /* For PROBE_OTHER_VOTER. */
+};
+
+/* At which address this node reaches itself, if it advertises another than the stored one. */
+struct quorum_own_address {
+    enum { OWN_UNKNOWN, OWN_STORED_WORKS, OWN_ADVERTISED_WORKS } state;
+    enum quorum_probe_target last_probe;
+    int64_t due_ms;
+};
+
 struct quorum {
     struct mem *mem;
     struct view cluster_id;
     struct quorum_config config;
     struct voter_set *self; /* One voter: this node, as it is now. */
-    struct voter_set *bootstrap_servers;
+    struct voter_set *servers; /* Those that the settings name. */
     bool is_voter; /* It may become one. */
     bool standalone;
     uint64_t random;
@@ -110,7 +145,9 @@ struct quorum {
     struct quorum_channel channels[QUORUM_CHANNELS];
     int64_t send_ms; /* When the next request is due. */
     struct quorum_fetcher fetcher;
-    uint32_t discovery;       /* The last node asked: a bootstrap server, or a voter after them. */
+    struct quorum_probe probe;
+    struct quorum_own_address own_address;
+    uint32_t discovery;       /* The last node asked: one of `servers`, or a voter after them. */
     uint64_t foreign_servers; /* By that index: it has another cluster id. */
     bool cluster_confirmed;   /* Some node has accepted ours. */
 
@@ -136,6 +173,7 @@ struct quorum {
     uint32_t replica_count;
     struct quorum_change change;
     struct voter_set *reported; /* kraft.version 0: the voters by UpdateRaftVoter, or NULL. */
+    struct quorum_new_address new_addresses[QUORUM_VOTERS_MAX];
     struct quorum_report reports[QUORUM_REPORTS_MAX];
 };
 
@@ -262,6 +300,41 @@ int16_t quorum_route_result(struct quorum *q, uint32_t channel, int16_t error);
 /* This node leads, or has fetched from the leader. */
 void quorum_leader_found(struct quorum *q);
 
+/* ---- quorum_address.c ---- */
+
+/* On the quorum's listener, which `voter` must have. */
+bool quorum_address_differs(const struct quorum *q,
+                            const struct quorum_voter *listed,
+                            const struct quorum_voter *voter);
+
+/* Is this node a voter that advertises another address than the voter set has? */
+bool quorum_own_address_is_new(const struct quorum *q);
+
+/* Must that address still pass a probe before it is stored? */
+bool quorum_own_address_in_doubt(const struct quorum *q);
+
+/* What this node announces as the leader: its advertised address, unless only the stored one is
+ * known to work. */
+const struct quorum_endpoint *quorum_own_endpoint(const struct quorum *q);
+
+/* A voter asks the leader for a new address. Without memory it is ignored, and asks again. */
+void quorum_address_requested(struct quorum *q, int64_t now_ms, const struct quorum_voter *voter);
+void quorum_address_forget(struct quorum *q, int32_t id);
+
+/* Forget the addresses that their voters no longer ask for; all of them for INT64_MAX. */
+void quorum_addresses_expire(struct quorum *q, int64_t now_ms);
+
+/* A voter whose new address has passed its probe, or NULL. */
+const struct quorum_voter *quorum_address_to_store(const struct quorum *q);
+
+struct quorum_probe quorum_address_next_probe(struct quorum *q, int64_t *due_ms);
+
+/* The voter of `q->probe`, with the address that is tried. */
+const struct quorum_voter *quorum_probed_voter(const struct quorum *q);
+
+/* The result of `q->probe`. Returns the voter if it advertises the address in vain, else NULL. */
+const struct quorum_voter *quorum_address_probed(struct quorum *q, int64_t now_ms, bool reached);
+
 /* ---- quorum_leader.c ---- */
 
 struct quorum_position {
@@ -322,6 +395,7 @@ void quorum_change_tick(struct quorum *q, const struct quorum_event *event);
 /* `response` is NULL if the new voter could not be reached. */
 struct api_versions_response;
 void quorum_change_probed(struct quorum *q, const struct api_versions_response *response);
+void quorum_change_identified(struct quorum *q, bool reached);
 
 /* ---- quorum_answer.c ---- */
 

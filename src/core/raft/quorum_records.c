@@ -26,11 +26,18 @@ static bool version_add(struct step *step, int16_t kraft_version)
     return quorum_control_add(step, QUORUM_KRAFT_VERSION, &wire_k_raft_version_record, 0, record);
 }
 
-/* Does the log have the voter set, with the leader's own entry as it is now? */
+/* The leader's own entry as it is now, unless its address may be wrong. */
+static const struct quorum_voter *own_entry(const struct quorum *q)
+{
+    return quorum_own_address_in_doubt(q) ? quorum_voters_find(quorum_set(q), quorum_self(q)->id)
+                                          : quorum_self(q);
+}
+
+/* Does the log have the voter set, with that entry? */
 static bool voters_are_current(const struct quorum *q)
 {
     const struct quorum_voter *own = quorum_voters_find(quorum_set(q), quorum_self(q)->id);
-    return quorum_set(q)->offset >= 0 && (own == NULL || quorum_voter_equal(own, quorum_self(q)));
+    return quorum_set(q)->offset >= 0 && (own == NULL || quorum_voter_equal(own, own_entry(q)));
 }
 
 enum step_result quorum_begin_records(const struct quorum *quorum, struct step *step)
@@ -52,12 +59,11 @@ enum step_result quorum_begin_records(const struct quorum *quorum, struct step *
     if (!quorum_control_add(step, QUORUM_LEADER_CHANGE, &wire_leader_change_message, 0, change))
         return STEP_E_MEMORY;
     if (quorum->kraft_version == 0 || voters_are_current(quorum)) return STEP_DONE;
-    /* The set with the own entry as it is now. */
     struct quorum_voter *voters = step_get(step, (set->count + 1) * sizeof(*voters));
     if (voters == NULL) return STEP_E_MEMORY;
     for (uint32_t i = 0; i < set->count; i++)
-        voters[i] = set->voters[i].id == quorum->self->voters[0].id ? quorum->self->voters[0]
-                                                                    : set->voters[i];
+        voters[i] =
+            set->voters[i].id == quorum_self(quorum)->id ? *own_entry(quorum) : set->voters[i];
     return version_add(step, quorum->kraft_version) && quorum_voters_add(step, voters, set->count)
                ? STEP_DONE
                : STEP_E_MEMORY;

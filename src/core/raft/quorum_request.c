@@ -14,7 +14,7 @@
 #define FETCH_WAIT_MAX_MS 500
 #define FETCH_VERSION_MIN 13 /* Topic ids. */
 #define PRE_VOTE_VERSION  2
-#define VOTER_KEY_VERSION 1 /* Of Vote. */
+#define VOTER_KEY_VERSION 1 /* Of Vote and BeginQuorumEpoch. */
 #define VERIFY_BYTES      1024
 
 /* ---- what is due ----------------------------------------------------------------------------- */
@@ -35,10 +35,10 @@ static bool address_to(const struct quorum *q,
     return true;
 }
 
-/* The bootstrap servers and the voters in turn, without this node and the leader that failed. */
+/* The configured servers and the voters in turn, without this node and the leader that failed. */
 static bool address_discovery(struct quorum *q, struct quorum_request *out)
 {
-    const struct voter_set *servers = q->bootstrap_servers, *set = quorum_set(q);
+    const struct voter_set *servers = q->servers, *set = quorum_set(q);
     uint32_t count = servers->count + set->count;
     for (uint32_t tries = 0; tries < count; tries++) {
         uint32_t i = q->discovery = (q->discovery + 1) % count;
@@ -92,11 +92,22 @@ static const struct wire_message *plan_fetch(struct quorum *q,
     return membership != NULL ? membership : &wire_fetch_request;
 }
 
-static const struct wire_message *plan_probe(struct quorum *q, struct quorum_request *out)
+/* Only a leader may send BeginQuorumEpoch, and Kafka 3.9 has no pre-vote. */
+static const struct wire_message *plan_probe(struct quorum *q,
+                                             const struct quorum_event *event,
+                                             struct quorum_request *out)
 {
-    if (q->change.state != VOTERS_PROBING) return NULL;
-    const struct voter_set *set = q->change.voters;
-    return address_to(q, &set->voters[set->count - 1], out) ? &wire_api_versions_request : NULL;
+    int64_t due_ms = 0;
+    bool adding = q->change.state == VOTERS_PROBING || q->change.state == VOTERS_IDENTIFYING;
+    struct quorum_probe probe = adding ? (struct quorum_probe){.target = PROBE_ADDED_VOTER}
+                                       : quorum_address_next_probe(q, &due_ms);
+    if (probe.target == PROBE_NONE || !is_due(q, event, due_ms)) return NULL;
+    q->probe = probe;
+    out->to = *quorum_voter_endpoint(quorum_probed_voter(q), quorum_listener(q));
+    if (q->change.state == VOTERS_PROBING) return &wire_api_versions_request;
+    return probe.target == PROBE_OWN_STORED || probe.target == PROBE_OWN_ADVERTISED
+               ? &wire_vote_request
+               : &wire_begin_quorum_epoch_request;
 }
 
 static const struct wire_message *plan_voter(struct quorum *q,
@@ -122,8 +133,11 @@ static const struct wire_message *plan_voter(struct quorum *q,
     return &wire_vote_request;
 }
 
-static int16_t lowest_version(const struct quorum *q, const struct wire_message *message)
+static int16_t lowest_version(const struct quorum *q, const struct quorum_request *request)
 {
+    const struct wire_message *message = request->message;
+    if (request->channel == QUORUM_CHANNEL_PROBE && message != &wire_api_versions_request)
+        return message == &wire_vote_request ? PRE_VOTE_VERSION : VOTER_KEY_VERSION;
     if (message == &wire_fetch_request) return FETCH_VERSION_MIN;
     if (message == &wire_add_raft_voter_request) return 1; /* AckWhenCommitted. */
     if (message != &wire_vote_request) return 0;
@@ -146,11 +160,11 @@ bool quorum_next_request(struct quorum *quorum,
         out->channel = i;
         switch (i) {
         case QUORUM_CHANNEL_FETCH: out->message = plan_fetch(quorum, event, mode, out); break;
-        case QUORUM_CHANNEL_PROBE: out->message = plan_probe(quorum, out); break;
+        case QUORUM_CHANNEL_PROBE: out->message = plan_probe(quorum, event, out); break;
         default: out->message = plan_voter(quorum, event, out); break;
         }
         if (out->message == NULL) continue;
-        out->version_min = lowest_version(quorum, out->message);
+        out->version_min = lowest_version(quorum, out);
         quorum->channels[i].pending = out->message;
         quorum->channels[i].stale = false;
         return true;
@@ -223,11 +237,18 @@ static void build_fetch_snapshot(const struct quorum *q,
     partition->replica_directory_id = quorum_self(q)->directory;
 }
 
+static const struct quorum_voter *voter_of(const struct quorum *q, uint32_t channel)
+{
+    return channel == QUORUM_CHANNEL_PROBE ? quorum_probed_voter(q)
+                                           : &quorum_set(q)->voters[channel - QUORUM_CHANNEL_VOTER];
+}
+
 static void build_vote(const struct quorum *q,
                        const struct quorum_event *event,
-                       const struct quorum_voter *to,
+                       uint32_t channel,
                        struct vote_request *out)
 {
+    const struct quorum_voter *to = voter_of(q, channel);
     struct vote_request_partition_data *partition = QUORUM_ONE_PARTITION(
         event->arena, &out->topics, vote_request_topic_data, vote_request_partition_data);
     if (partition == NULL) return;
@@ -240,7 +261,7 @@ static void build_vote(const struct quorum *q,
     partition->voter_directory_id = to->directory;
     partition->last_offset_epoch = event->log->last_epoch;
     partition->last_offset = event->log->end;
-    partition->pre_vote = q->role != QUORUM_CANDIDATE;
+    partition->pre_vote = q->role != QUORUM_CANDIDATE || channel == QUORUM_CHANNEL_PROBE;
 }
 
 static void build_begin_epoch(const struct quorum *q,
@@ -259,6 +280,9 @@ static void build_begin_epoch(const struct quorum *q,
     partition->leader_id = q->leader_id;
     partition->leader_epoch = q->epoch;
     PUT_OWN_ENDPOINTS(q, arena, &out->leader_endpoints);
+    if (out->leader_endpoints.items == NULL) return;
+    out->leader_endpoints.items[0].host = arena_copy(arena, quorum_own_endpoint(q)->host);
+    out->leader_endpoints.items[0].port = quorum_own_endpoint(q)->port;
 }
 
 static enum disk_condition disk_of(const struct quorum *q, const struct quorum_voter *voter)
@@ -361,7 +385,6 @@ const void *quorum_request_body(const struct quorum *quorum,
                                 uint32_t channel)
 {
     const struct wire_message *message = quorum->channels[channel].pending;
-    const struct quorum_voter *voters = quorum_set(quorum)->voters;
     struct arena *arena = event->arena;
     void *out = arena_get(arena, message->size_bytes);
     if (out == NULL) return NULL;
@@ -369,9 +392,9 @@ const void *quorum_request_body(const struct quorum *quorum,
     switch (message->api_key) {
     case API_FETCH: build_fetch(quorum, event, out); break;
     case API_FETCH_SNAPSHOT: build_fetch_snapshot(quorum, arena, out); break;
-    case API_VOTE: build_vote(quorum, event, &voters[channel - QUORUM_CHANNEL_VOTER], out); break;
+    case API_VOTE: build_vote(quorum, event, channel, out); break;
     case API_BEGIN_QUORUM_EPOCH:
-        build_begin_epoch(quorum, arena, &voters[channel - QUORUM_CHANNEL_VOTER], out);
+        build_begin_epoch(quorum, arena, voter_of(quorum, channel), out);
         break;
     case API_END_QUORUM_EPOCH: build_end_epoch(quorum, arena, out); break;
     case API_ADD_RAFT_VOTER: build_add_voter(quorum, arena, out); break;

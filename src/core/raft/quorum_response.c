@@ -159,7 +159,7 @@ static bool on_fetch_snapshot(struct quorum *q,
 /* One misconfigured peer must not stop this node: only a majority does, and only at startup. */
 static void on_foreign_cluster(struct quorum *q, uint32_t index)
 {
-    uint32_t server_count = q->bootstrap_servers->count;
+    uint32_t server_count = q->servers->count;
     if (q->cluster_confirmed) return;
     q->foreign_servers |= 1ull << index;
     uint32_t voters = quorum_count_bits(q->foreign_servers >> server_count);
@@ -245,7 +245,7 @@ static void on_voter_channel(struct quorum *q,
 {
     struct quorum_channel *channel = &q->channels[index];
     if (error == KAFKA_INCONSISTENT_CLUSTER_ID)
-        on_foreign_cluster(q, q->bootstrap_servers->count + index - QUORUM_CHANNEL_VOTER);
+        on_foreign_cluster(q, q->servers->count + index - QUORUM_CHANNEL_VOTER);
     if (q->role == QUORUM_LEADER) {
         if (body != NULL) channel->due_ms += q->config.fetch_timeout_ms / 2;
     } else if (error == KAFKA_UNSUPPORTED_VERSION && q->role == QUORUM_PROSPECTIVE) {
@@ -295,7 +295,8 @@ static int16_t learn_from(struct quorum *q,
                           const void *body)
 {
     struct summary summary = summarize(api_key, body);
-    if (api_key == wire_api_versions_response.api_key || api_key == API_ADD_RAFT_VOTER ||
+    /* A probe may have reached a node of another quorum. */
+    if (channel == QUORUM_CHANNEL_PROBE || api_key == API_ADD_RAFT_VOTER ||
         api_key == API_REMOVE_RAFT_VOTER)
         return summary.error;
     if (summary.claim.epoch >= 0) q->cluster_confirmed = true;
@@ -307,6 +308,20 @@ static int16_t learn_from(struct quorum *q,
     if (summary.claim.epoch < q->epoch || !quorum_response_epoch_plausible(q, summary.claim.epoch))
         return summary.error != KAFKA_NONE ? summary.error : KAFKA_UNKNOWN_LEADER_EPOCH;
     return quorum_learn(q, event, summary.claim) ? summary.error : KAFKA_INCONSISTENT_VOTER_SET;
+}
+
+/* What a node knows of its own address outlasts its role. */
+static void on_probe_channel(struct quorum *q,
+                             const struct quorum_event *event,
+                             const void *body,
+                             struct quorum_update *out)
+{
+    if (q->probe.target != PROBE_ADDED_VOTER)
+        out->unreached = quorum_address_probed(q, event->now_ms, out->error == KAFKA_NONE);
+    else if (q->change.state == VOTERS_PROBING)
+        quorum_change_probed(q, body);
+    else if (q->change.state == VOTERS_IDENTIFYING)
+        quorum_change_identified(q, out->error == KAFKA_NONE);
 }
 
 struct quorum_update quorum_response(struct quorum *quorum,
@@ -322,13 +337,16 @@ struct quorum_update quorum_response(struct quorum *quorum,
     state->pending = NULL;
     update.error = unsupported ? KAFKA_UNSUPPORTED_VERSION : KAFKA_NETWORK_EXCEPTION;
     if (body != NULL) update.error = learn_from(quorum, event, channel, api_key, body);
+    if (channel == QUORUM_CHANNEL_PROBE) {
+        on_probe_channel(quorum, event, body, &update);
+        return update;
+    }
     if (api_key == API_VOTE) update.error = quorum_route_result(quorum, channel, update.error);
     if (state->stale) return update;
     state->due_ms = event->now_ms + quorum->config.retry_backoff_ms;
-    switch (channel) {
-    case QUORUM_CHANNEL_FETCH: on_fetch_channel(quorum, event, api_key, body, &update); break;
-    case QUORUM_CHANNEL_PROBE: quorum_change_probed(quorum, body); break;
-    default: on_voter_channel(quorum, event, channel, body, update.error); break;
-    }
+    if (channel == QUORUM_CHANNEL_FETCH)
+        on_fetch_channel(quorum, event, api_key, body, &update);
+    else
+        on_voter_channel(quorum, event, channel, body, update.error);
     return update;
 }

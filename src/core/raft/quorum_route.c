@@ -1,22 +1,16 @@
 /* quorum_route.c - finds voters whose addresses in the voter set are out of date.
  *
  * Only a leader can change the voter set, so voters that have all moved could never elect one.
- * After a failed election, a Vote that does not reach its voter is therefore sent to each bootstrap
- * server in turn. That is safe, because it names the voter's node id and directory id, and any
- * other node rejects it. The winner announces its address, and the others then update theirs. */
+ * After a failed election, a Vote that does not reach its voter is therefore sent to each
+ * configured server in turn. That is safe, because it names the voter's node id and directory id,
+ * and any other node rejects it. The winner announces its address, and the others then update
+ * theirs. */
 #include "core/raft/quorum_internal.h"
 #include "gen/errors.h"
 
 static bool is_searching(const struct quorum *q)
 {
     return q->kraft_version > 0 && q->elections > 1;
-}
-
-/* A quorum that was upgraded from a static one may have only controller.quorum.voters. */
-static const struct voter_set *configured_servers(const struct quorum *q)
-{
-    if (q->bootstrap_servers->count > 0) return q->bootstrap_servers;
-    return container_of(q->sets.next, struct voter_set, link);
 }
 
 static bool is_own_address(const struct quorum *q, const struct quorum_voter *server)
@@ -29,12 +23,12 @@ static bool is_own_address(const struct quorum *q, const struct quorum_voter *se
 const struct quorum_endpoint *quorum_route(const struct quorum *q, uint32_t channel)
 {
     uint32_t route = q->routes[channel - QUORUM_CHANNEL_VOTER];
-    return route == 0 ? NULL : configured_servers(q)->voters[route - 1].endpoints;
+    return route == 0 ? NULL : q->servers->voters[route - 1].endpoints;
 }
 
 int16_t quorum_route_result(struct quorum *q, uint32_t channel, int16_t error)
 {
-    const struct voter_set *servers = configured_servers(q);
+    const struct voter_set *servers = q->servers;
     uint8_t *route = &q->routes[channel - QUORUM_CHANNEL_VOTER];
     bool missed = error == KAFKA_NETWORK_EXCEPTION || error == KAFKA_INVALID_VOTER_KEY ||
                   error == KAFKA_INCONSISTENT_CLUSTER_ID || error == KAFKA_UNSUPPORTED_VERSION;

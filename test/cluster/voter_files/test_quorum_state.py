@@ -7,7 +7,7 @@ import pytest
 from dohle import free_port
 from nodes import Cluster, wait_for
 
-INVALID_REQUEST, INCONSISTENT_VOTER_SET, VOTER_NOT_FOUND = 42, 94, 127
+REQUEST_TIMED_OUT, INVALID_REQUEST, INCONSISTENT_VOTER_SET, VOTER_NOT_FOUND = 7, 42, 94, 127
 
 
 def ask_quorum(node, api, version, partition):
@@ -121,7 +121,8 @@ def test_an_upgraded_quorum_elects_a_leader_despite_wrong_reports_of_its_voters(
         wait_for("all voters to fetch", lambda: all(voter["LogEndOffset"] > 0 for voter in cluster.active_quorum()["CurrentVoters"]))
         for voter in followers:
             assert update_voter(cluster, leader, voter, voter.controller_port, b"D" * 16) == VOTER_NOT_FOUND
-            assert update_voter(cluster, leader, voter, free_port()) == 0
+            assert update_voter(cluster, leader, voter, free_port()) == REQUEST_TIMED_OUT
+            assert update_voter(cluster, leader, voter, voter.controller_port) == 0
         upgrade = {"FeatureUpdates": [{"Feature": "kraft.version", "MaxVersionLevel": 1, "UpgradeType": 1}]}
         wait_for("the upgrade", lambda: leader.request("UpdateFeatures", 2, upgrade)["ErrorCode"] == 0)
         cluster.settle()
