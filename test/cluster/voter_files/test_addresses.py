@@ -5,7 +5,7 @@ import socket
 import problems
 import pytest
 import quorum
-from dohle import check_dohle, free_port
+from dohle import check_dohle, free_port, run_dohle
 from nodes import Cluster, wait_for
 
 INVALID_REQUEST = 42
@@ -73,7 +73,7 @@ def test_the_cluster_survives_wrong_addresses_of_all_voters(dynamic):
         cluster[1].stop()
         cluster[1].start()
         cluster.create_topic("t", replicas=1)
-        wait_for("three reports", lambda: [each.get("name") for each in problems.findings("-b", cluster.bootstrap) or []].count("voter-address-unreachable") == 3)
+        wait_for("three reports", lambda: run_dohle("cluster", "health", "-b", cluster.bootstrap).stdout.count(" advertises ") == 3)
         assert stored_ports(cluster) == actual_ports(cluster)
         if not dynamic:
             assert "advertised address" in quorum.upgrade(cluster[1])["ErrorMessage"]
