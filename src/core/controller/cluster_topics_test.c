@@ -372,7 +372,8 @@ static void test_create_partitions(void **state)
     memset(longest, 'x', TOPIC_NAME_MAX);
     assert_int_equal(create_one(rig, longest, 1, 1), KAFKA_NONE);
     assert_int_equal(grow(rig, longest, 100001, 0), KAFKA_INVALID_PARTITIONS);
-    assert_int_equal(grow(rig, longest, 100000, 0), KAFKA_POLICY_VIOLATION); /* Only too many at once. */
+    assert_int_equal(grow(rig, longest, 100000, 0),
+                     KAFKA_POLICY_VIOLATION); /* Only too many at once. */
     for (int32_t id = 1; id <= 3; id++)
         BEAT(rig, id, INT64_MAX, .want_fence = true);
     assert_int_equal(grow(rig, "t", 6, 0), KAFKA_INVALID_REPLICATION_FACTOR);
