@@ -75,28 +75,15 @@ static const char *header(const struct console_call *call, const char *name)
     return value == NULL ? "" : value;
 }
 
-/* Any other name could be a foreign site that resolves to this machine (DNS rebinding). */
-static bool is_local_host(const char *host)
-{
-    char name[64];
-    bool six = host[0] == '[';
-    (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(host + six, six ? "]" : ":"),
-                   host + six);
-    return strcasecmp(name, "localhost") == 0 || http_is_loopback(name);
-}
-
-static void identify_peer(struct console_call *call)
+static void identify_peer(struct console_call *call, bool is_on_loopback)
 {
     struct console_request *request = &call->request;
     call->forwarded = proxy_find_user(call->http, call->connection, request->peer);
     const struct console_app *app = &request->console->options.app;
     request->peer_is_user = call->forwarded && !app->is_trusted_proxy(app->context, request->peer);
-    request->remote = call->forwarded || !http_is_loopback(request->peer);
-    static const char *const proxy_headers[] = {"Forwarded",        "X-Forwarded-For",
-                                                "X-Forwarded-Host", "X-Forwarded-Proto",
-                                                "X-Real-IP",        "Via"};
-    for (size_t i = 0; i < ARRAY_SIZE(proxy_headers); i++)
-        if (header(call, proxy_headers[i])[0] != '\0') request->remote = true;
+    request->remote = call->forwarded || !http_is_loopback(request->peer) ||
+                      proxy_has_header(call->http, call->connection);
+    request->maybe_remote = request->remote || !is_on_loopback;
 }
 
 static bool is_api(const struct console_request *request)
@@ -126,11 +113,11 @@ static bool validate(struct console_call *call, const char *method, struct view 
     const char *host = authority.null ? header(call, "Host") : named;
     const char *origin = request->origin;
     const char *scheme = tls ? "https://" : "http://";
-    if (!tls && call->forwarded && !is_local_host(host))
+    if (!tls && call->forwarded && !proxy_is_local_host(host))
         return console_fail(
             request, 403,
             "the proxy must serve the console with HTTPS, and send X-Forwarded-Proto: https");
-    if (!tls && !call->forwarded && (request->remote || !is_local_host(host)))
+    if (!tls && !call->forwarded && (request->remote || !proxy_is_local_host(host)))
         return console_fail(
             request, 403,
             "this listener serves the console only to localhost; use an SSH tunnel, or set dohle.console.https.listener");
@@ -170,7 +157,7 @@ struct console_call *app_begin(const struct console_endpoint *endpoint,
     out_init(&request->response, &request->mem);
     if (endpoint->kind == CONSOLE_TLS) call->peer = http_peer_of(&call->http->library, connection);
     if (call->peer != NULL) http_peer_set_state(call->peer, PEER_WAITING); /* For the body. */
-    identify_peer(call);
+    identify_peer(call, call->http->console->is_on_loopback[endpoint->kind]);
     (void)validate(call, method, target.authority, endpoint->kind == CONSOLE_TLS);
     return call;
 }

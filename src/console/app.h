@@ -16,8 +16,10 @@ struct console_request {
     const char *origin;            /* The same. */
     char peer[CONSOLE_PEER_BYTES]; /* Numeric. Behind a trusted proxy, the user's address. */
     bool remote;                   /* The peer is not a loopback address. */
-    bool peer_is_user;             /* A trusted proxy vouches that `peer` is no further proxy. */
-    struct mem mem;                /* Bounds this request's memory. */
+    bool maybe_remote; /* Or its listener is on no loopback address, and a sidecar may be the peer.
+                        */
+    bool peer_is_user; /* A trusted proxy vouches that `peer` is no further proxy. */
+    struct mem mem;    /* Bounds this request's memory. */
     struct out body;
 
     int status; /* The response; 200 unless the handler changes it. */

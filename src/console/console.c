@@ -45,6 +45,7 @@ static int listen_tcp(struct console *console)
     int fd = listen_on(http_bind(options->address, &address));
     if (fd >= 0) {
         console->fds[0] = fd;
+        console->is_on_loopback[CONSOLE_TCP] = address.loopback;
         console->ipv6_fd = listen_ipv6_loopback(options, &address);
         (void)snprintf(console->address, sizeof(console->address), "%s", address.text);
         return 0;
@@ -70,6 +71,7 @@ static int serve_tls(struct console *console)
         if (fd >= 0) close(fd);
         return fd < 0 ? fd : -EINVAL;
     }
+    console->is_on_loopback[CONSOLE_TLS] = address.loopback;
     if (!https_start(console->http, fd, listen_ipv6_loopback(options, &address))) return -EINVAL;
     say(options->say, SAY_INFO, SAY_IN_CONSOLE, "web console on https://%s", options->tls_address);
     return 0;

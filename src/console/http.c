@@ -3,6 +3,7 @@
  * It and what it needs take several MiB and milliseconds to map; most nodes of a test suite are
  * never asked (decision 6). One daemon per listening descriptor, each a thread with an event loop.
  */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "console/http.h"
@@ -13,6 +14,38 @@
 #define HTTP_HEAD_BYTES (32U << 10)
 #define HTTP_BODY_MAX   (256ull * 1024 * 1024) /* Holds /metrics at all its cardinality limits. */
 
+static bool is_health_check(const char *path)
+{
+    return strcmp(path, "/healthz") == 0 || strcmp(path, "/readyz") == 0;
+}
+
+/* A listener on loopback is meant for this machine, but a web page or a proxy can act from there
+ * for others. Only a program, and never a browser, leaves out the Host header. */
+static bool is_foreign(const struct console_endpoint *endpoint,
+                       struct MHD_Connection *connection,
+                       struct http_target target)
+{
+    const struct console_http *http = endpoint->http;
+    char authority[320];
+    if (!http->console->is_on_loopback[endpoint->kind] || is_health_check(target.path))
+        return false;
+    const char *host = http_header(&http->library, connection, "Host");
+    if (!target.authority.null) {
+        (void)snprintf(authority, sizeof(authority), "%.*s", (int)target.authority.size,
+                       (const char *)target.authority.data);
+        host = authority;
+    }
+    return (host != NULL && !proxy_is_local_host(host)) || proxy_has_header(http, connection);
+}
+
+static void refuse(struct console_reply *reply, struct mem *mem, int status, const char *text)
+{
+    out_init(&reply->body, mem);
+    reply->status = status;
+    reply->type = "text/plain; charset=utf-8";
+    out_text(&reply->body, text);
+}
+
 /* The users of the console's proxy get neither metrics nor explain pages. */
 static bool is_for_app(const struct console_endpoint *endpoint,
                        struct MHD_Connection *connection,
@@ -21,8 +54,7 @@ static bool is_for_app(const struct console_endpoint *endpoint,
     const struct console_app *app = &endpoint->http->console->options.app;
     char user[CONSOLE_PEER_BYTES];
     if (endpoint->kind != CONSOLE_TCP) return endpoint->kind == CONSOLE_TLS;
-    if (app->get == NULL || strcmp(path, "/healthz") == 0 || strcmp(path, "/readyz") == 0)
-        return false;
+    if (app->get == NULL || is_health_check(path)) return false;
     return proxy_app_path(app, path) != NULL || proxy_find_user(endpoint->http, connection, user);
 }
 
@@ -63,14 +95,14 @@ static enum MHD_Result asked(void *context,
     }
     struct mem mem;
     memory_init(&mem, HTTP_BODY_MAX);
-    if (strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0) {
+    if (strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0)
+        refuse(&reply, &mem, 405, "method not allowed; use GET or HEAD\n");
+    else if (is_foreign(endpoint, connection, target))
+        refuse(
+            &reply, &mem, 403,
+            "this listener serves only localhost, without a proxy; for other machines, set dohle.http.listener to an address that they can reach\n");
+    else
         page_make(http->console, target.path, &mem, &reply);
-    } else {
-        out_init(&reply.body, &mem);
-        reply.status = 405;
-        reply.type = "text/plain; charset=utf-8";
-        out_text(&reply.body, "method not allowed; use GET or HEAD\n");
-    }
     const char *const headers[][2] = {
         {"Content-Type", reply.type                              },
         {"Allow",        reply.status == 405 ? "GET, HEAD" : NULL}

@@ -39,6 +39,13 @@ bool proxy_find_user(const struct console_http *http,
                      struct MHD_Connection *connection,
                      char out[CONSOLE_PEER_BYTES]);
 
+/* Whether any proxy, trusted or not, says that it has forwarded the request. */
+bool proxy_has_header(const struct console_http *http, struct MHD_Connection *connection);
+
+/* Of a Host header. Any other name could be a foreign site that resolves to this machine (DNS
+ * rebinding). */
+bool proxy_is_local_host(const char *host);
+
 /* The rest of `path` after the base path, which a proxy may have removed already. "": only the
  * final slash is missing. NULL: it is not a path of the web console. */
 const char *proxy_app_path(const struct console_app *app, const char *path);

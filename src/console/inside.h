@@ -16,6 +16,7 @@ struct console {
     char address[80]; /* As bound. */
     char socket_path[108];
     int fds[CONSOLE_TLS]; /* -1: none. */
+    bool is_on_loopback[CONSOLE_SOCKETS];
     int ipv6_fd;          /* CONSOLE_TCP's port on ::1, or -1. `thread` accepts its connections. */
     struct platform_waker stop;
     pthread_t thread;

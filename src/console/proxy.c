@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "console/http.h"
+#include "http/address.h"
 
 struct chain {
     const struct console_app *app;
@@ -64,6 +65,26 @@ bool proxy_find_user(const struct console_http *http,
     http->library.MHD_get_connection_values(connection, MHD_HEADER_KIND, read_header, &chain);
     if (chain.user[0] != '\0') memcpy(out, chain.user, sizeof(chain.user));
     return chain.length > 0;
+}
+
+bool proxy_has_header(const struct console_http *http, struct MHD_Connection *connection)
+{
+    static const char *const names[] = {"Forwarded",         "X-Forwarded-For", "X-Forwarded-Host",
+                                        "X-Forwarded-Proto", "X-Real-IP",       "Via"};
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        const char *value = http_header(&http->library, connection, names[i]);
+        if (value != NULL && value[0] != '\0') return true;
+    }
+    return false;
+}
+
+bool proxy_is_local_host(const char *host)
+{
+    char name[64];
+    bool six = host[0] == '[';
+    (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(host + six, six ? "]" : ":"),
+                   host + six);
+    return strcasecmp(name, "localhost") == 0 || http_is_loopback(name);
 }
 
 static bool is_app_path(const char *path)

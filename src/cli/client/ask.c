@@ -63,7 +63,7 @@ static int talk(const struct ask_target *target, const char *path, struct out *r
 {
     const struct timeval limit = {ASK_LIMIT_S, 0};
     char piece[ASK_READ];
-    int size = snprintf(piece, sizeof(piece), "GET %s HTTP/1.0\r\nHost: dohle\r\n\r\n", path);
+    int size = snprintf(piece, sizeof(piece), "GET %s HTTP/1.0\r\nHost: localhost\r\n\r\n", path);
     assert(size < (int)sizeof(piece));
     int fd = platform_socket(target->address.ss_family, SOCK_STREAM, PLATFORM_BLOCKING);
     if (fd < 0) return -errno;

@@ -136,10 +136,10 @@ bool web_route(struct web_call *call, int32_t broker_id)
     if (lookup.error != NULL) return console_fail(call->http, 503, "%s", lookup.error);
     if (call->has_chosen_listener) web_listener_store(call->web->settings, call->route.listener);
     call->has_chosen_listener = false;
-    if (call->http->remote && !call->route.sasl &&
+    if (call->http->maybe_remote && !call->route.sasl &&
         settings_value(call->web->settings, "dohle.console.listener.name").size == 0)
         return console_fail(
             call->http, 403,
-            "no listener has SASL; to let remote users in without a login, name a listener in dohle.console.listener.name");
+            "other machines can reach this address, and no listener has SASL; to let users in without a login, name a listener in dohle.console.listener.name");
     return true;
 }
