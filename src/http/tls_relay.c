@@ -6,9 +6,12 @@
 #include <unistd.h>
 
 #include "http/server_inside.h"
+#include "security/tls/tls_recheck.h"
+#include "sys/clock.h"
 #include "sys/platform/platform.h"
 
 #define CIPHER_BYTES (TLS_RECORD_BYTES + TLS_RECORD_OVERHEAD_BYTES)
+#define RECHECK_MS   1000
 
 struct relay {
     struct http_peer *peer;
@@ -17,6 +20,7 @@ struct relay {
     struct tls_buffers buffers;
     int plain_fd;
     int idle_ms;
+    int64_t recheck_ms; /* Of the client's certificate. INT64_MAX: it has none. */
     bool client_done;
     size_t request_at, request_bytes; /* Decrypted, and not yet passed on. */
     uint8_t request[TLS_RECORD_BYTES];
@@ -106,8 +110,24 @@ static bool forward_response(struct relay *relay)
            flush(relay);
 }
 
+/* A busy client never lets its connection become idle, so it could outlast its certificate. */
+static bool is_still_admitted(struct relay *relay)
+{
+    const struct http_server_options *options = &relay->peer->server->options;
+    if (clock_now_ms() < relay->recheck_ms) return true;
+    relay->recheck_ms = clock_now_ms() + RECHECK_MS;
+    struct tls_context *current = options->find_tls(options->handler.context);
+    const char *why = current != NULL ? tls_recheck(relay->session, current) : NULL;
+    tls_context_release(current);
+    if (why != NULL) http_peer_log(relay->peer, "closed connection", why);
+    return why == NULL;
+}
+
 static void forward(struct relay *relay)
 {
+    struct tls_certificate unused;
+    relay->recheck_ms =
+        tls_session_peer(relay->session, &unused) ? clock_now_ms() + RECHECK_MS : INT64_MAX;
     while (forward_request(relay)) {
         bool backlog = relay->request_at < relay->request_bytes;
         bool reading = !backlog && !relay->client_done;
@@ -118,6 +138,7 @@ static void forward(struct relay *relay)
         /* The library closes an idle connection, and a request may take longer than that. */
         if (!await(fds, ARRAY_SIZE(fds), -1) || (fds[0].revents & (POLLHUP | POLLERR)) != 0) return;
         if ((fds[1].revents & ~POLLOUT) != 0 && !forward_response(relay)) return;
+        if (fds[0].revents != 0 && !is_still_admitted(relay)) return;
         if (fds[0].revents != 0 && !receive(relay)) relay->client_done = true;
     }
 }

@@ -60,7 +60,8 @@ static void report_config(struct ignored_configs *state,
     }
     if (effect == CONFIG_EFFECT_NORMAL && def != NULL && config_is_sasl(def) && state->changing) {
         verdict = "";
-        reason = "a change takes effect only when its listener next opens";
+        reason =
+            "a change takes effect only when its listener next opens, except that a removed PLAIN user is refused at once";
         effect = CONFIG_EFFECT_UNSAFE;
     }
     const char *problem = NULL;

@@ -13,6 +13,7 @@
 #include "core/step.h"
 #include "net/transport/transport.h"
 #include "security/providers.h"
+#include "security/tls/tls_recheck.h"
 
 #define CONFIG_NAME_BYTES (NODE_NAME_BYTES + 64)
 #define EXPIRY_WARNING_MS (30 * INT64_C(86400000))
@@ -400,6 +401,33 @@ void listener_tls_audit(struct node *node)
 void listener_tls_reload(struct node *first)
 {
     (void)load_all(first);
+}
+
+bool listener_tls_has_lists(const struct node *first)
+{
+    const struct listener_tls *tls = first->process->tls;
+    for (uint32_t i = 0; tls != NULL && i < tls->table.count; i++) {
+        const struct entry *entry = &tls->table.entries[i];
+        if (entry->context != NULL && tls_recheck_has_lists(entry->context)) return true;
+    }
+    return false;
+}
+
+uint32_t listener_tls_refresh_lists(const struct node *node)
+{
+    struct listener_tls *tls = node->process->tls;
+    struct tls_context *contexts[LISTENER_TLS_MAX];
+    uint32_t count = 0, loads = 0;
+    pthread_mutex_lock(&tls->lock);
+    for (uint32_t i = 0; i < tls->table.count; i++)
+        if (tls->table.entries[i].context != NULL)
+            contexts[count++] = tls_context_hold(tls->table.entries[i].context);
+    pthread_mutex_unlock(&tls->lock);
+    for (uint32_t i = 0; i < count; i++) {
+        loads += tls_recheck_refresh_lists(contexts[i]);
+        tls_context_release(contexts[i]);
+    }
+    return loads;
 }
 
 void listener_tls_close(struct node *first)

@@ -31,6 +31,13 @@ void listener_tls_audit(struct node *node);
  * that listener keeps its stores. */
 void listener_tls_reload(struct node *first);
 
+/* Whether a listener checks revocation lists. */
+bool listener_tls_has_lists(const struct node *first);
+
+/* Loads the revocation lists whose file has changed, which blocks. The result grows with each load
+ * of the present stores' lists. Any thread. */
+uint32_t listener_tls_refresh_lists(const struct node *node);
+
 /* Whether a reload with these listeners and config changes would succeed. Any shard. */
 MUST_USE bool listener_tls_validate(struct node *node,
                                     const struct listeners_set *set,

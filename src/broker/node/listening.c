@@ -340,7 +340,8 @@ void listening_follow(struct node *node)
     if (node->index != 0) return; /* The first shard listens for all. */
     ipv6_loopback_update(node);
     listener_tls_reload(node);
-    sasl_node_retry(node);
+    sasl_node_follow(node);
+    revocation_follow_listeners(node);
     for (uint32_t i = 0; i < node->options.listener_count; i++) {
         const struct node_listener *want = &node->options.listeners[i];
         if (want->name[0] == '\0' || node->listeners[i] != NULL || open_one(node, i) != 0) continue;
@@ -416,6 +417,7 @@ int listening_open(struct node *first)
     memcpy(given->listeners, first->options.listeners, sizeof(given->listeners));
     bool back = take_back(first);
     if (!listener_security_check_dynamic(first) || listener_tls_start(first) != 0) return -EINVAL;
+    revocation_follow_listeners(first);
     for (uint32_t i = 0; i < first->options.listener_count; i++) {
         const struct node_listener *in = &first->options.listeners[i];
         if (in->name[0] == '\0' || first->listeners[i] != NULL) continue;

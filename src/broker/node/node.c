@@ -147,6 +147,7 @@ static void node_image_changed(struct image_watch *watch, const struct image_cha
         private_of(node)->peer_refresh_ms = 0;
     if (node->coordinator != NULL) coordinator_follow(node, change);
     tier_follow(node, change);
+    revocation_follow(node, change);
     if (change->kind != IMAGE_CONFIGS) return;
     node->config_changes++;
     client_metrics_follow(node, change);
@@ -232,6 +233,7 @@ static int64_t node_run_due(struct node *node)
     const struct replicas *replicas = node->replicas;
     struct added_directories *added = &private_of(node)->added;
     int64_t next = subscribers_turn(node);
+    next = sooner_ms(next, revocation_turn(node));
     next = sooner_ms(next, disks_turn(node));
     next = sooner_ms(next, replicas_turn(node));
     if (replicas->followers != NULL || !list_empty(&replicas->reviewed))
@@ -338,6 +340,7 @@ static int node_shard(struct node *node)
     };
     int result = shard_open(&options, &node->shard);
     node->process->shards[node->index] = node->shard;
+    if (result == 0) revocation_attach(node);
     return result;
 }
 
@@ -368,6 +371,7 @@ void node_free(struct node *node)
     fetches_free(node, node->fetches);
     quotas_close(node);
     authorizer_close(node);
+    revocation_free(node);
     if (node->index == 0) admission_close(node);
     moves_close(node);
     disks_close(node);
@@ -401,6 +405,7 @@ struct node *node_new(const struct node_options *options, struct process *proces
     list_init(&private->subscriber.published);
     arena_init(&private->host_limits, node->mem, 0);
     replicas_init(node);
+    revocation_init(node);
     node->image = image_new(node->mem, io_random(io, IO_RANDOM_HASH));
     if (node->image != NULL) {
         private->image_watch.changed = node_image_changed;

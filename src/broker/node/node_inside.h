@@ -5,6 +5,7 @@
 #include "broker/metadata/failover_hints.h"
 #include "broker/node/added_directories.h"
 #include "broker/node/node.h"
+#include "broker/node/revocation.h"
 #include "broker/raft/subscriber.h"
 #include "broker/replica/replica.h"
 #include "broker/shard/shards.h"
@@ -18,6 +19,7 @@ struct node_private {
     struct logs_part logs_part;
     struct shards_watch logs_watch;
     struct image_watch image_watch;
+    struct revocation revocation;
     int64_t peer_refresh_ms;        /* First shard: when peer_refresh() is due. */
     struct added_directories added; /* First shard. */
     struct arena host_limits;       /* Of max.connections.per.ip.overrides. */

@@ -148,7 +148,7 @@ static void check_logins(struct subject subject, const struct node *node)
         const struct sasl_profile *profile = sasl_node_profile(node->process, view_of_string(name));
         if (fault != NULL) report(subject, PROBLEM_LOGINS_CLOSED, "%s", fault);
         if (profile == NULL) continue;
-        const char *risk = token_users_risk(node, profile);
+        const char *risk = token_users_risk(profile);
         if (risk != NULL) report(subject, PROBLEM_OAUTH_TOO_OPEN, "listener %s %s", name, risk);
         if (sasl_profile_lacks_keys(profile, reason, sizeof(reason)))
             report(subject, PROBLEM_OAUTH_KEYS_MISSING,

@@ -50,6 +50,79 @@ bool sasl_inbound_credential(struct sasl_exchange *exchange,
     return true;
 }
 
+/* ---- withdrawn credentials ------------------------------------------------------------------- */
+
+static const char *recheck_token(const struct node *node,
+                                 struct authentication *auth,
+                                 struct arena *arena)
+{
+    const struct delegation_token_record *token = image_credentials_token(
+        node->image, view_of(auth->token_id->data, auth->token_id->size_bytes), arena);
+    if (token == NULL) return "its delegation token was removed";
+    int64_t left_ms = MIN(token->expiration_timestamp, token->max_timestamp) - io_wall_ms(node->io);
+    if (left_ms <= 0) return "its delegation token has expired";
+    int64_t now_ms = io_now_ms(node->io);
+    if (left_ms < auth->expiry_ms - now_ms) auth->expiry_ms = now_ms + left_ms;
+    return NULL;
+}
+
+static const char *recheck_scram(const struct node *node,
+                                 const struct authentication *auth,
+                                 const struct map *deleted,
+                                 struct arena *arena)
+{
+    struct view key =
+        image_credentials_scram_key((int8_t)auth->mechanism, authentication_user(auth), arena);
+    bool exists = !key.null && map_find(deleted, key) == NULL &&
+                  image_credentials_scram(node->image, (int8_t)auth->mechanism,
+                                          authentication_user(auth), arena) != NULL;
+    return exists ? NULL : "its SCRAM credential was deleted";
+}
+
+const char *sasl_node_recheck(const struct node *node,
+                              struct authentication *auth,
+                              const struct map *deleted)
+{
+    if (auth->mechanism == SASL_PLAIN) {
+        const struct sasl_profile *profile =
+            sasl_node_profile(node->process, authentication_listener(auth));
+        return profile == NULL || sasl_profile_has_plain_user(profile, authentication_user(auth))
+                   ? NULL
+                   : "its PLAIN user was removed";
+    }
+    if (auth->mechanism > SASL_SCRAM_SHA_512) return NULL; /* Others own those credentials. */
+    struct arena arena;
+    arena_init(&arena, node->mem, 0);
+    const char *why = auth->token_id != NULL ? recheck_token(node, auth, &arena)
+                                             : recheck_scram(node, auth, deleted, &arena);
+    if (arena.failed) why = "not enough memory to check its credential";
+    arena_free(&arena);
+    return why;
+}
+
+/* SCRAM looks its credential up at the first message, and the client decides when to go on. */
+static bool credential_is_unchanged(struct sasl_exchange *exchange)
+{
+    struct sasl_credential now = {0};
+    if (exchange->credential_name.size == 0) return true;
+    exchange->thread = SASL_THREAD_EVENT_LOOP;
+    if (!sasl_inbound_credential(exchange, exchange->credential_name, &now)) return false;
+    return exchange->token_authenticated ? now.expiry_wall_ms >= exchange->expiry_wall_ms
+                                         : view_equal(now.stored_key, exchange->credential_key);
+}
+
+/* False: no memory. */
+static bool remember_token(struct authentication *auth,
+                           struct mem *mem,
+                           const struct sasl_exchange *exchange)
+{
+    struct view id = exchange->credential_name;
+    buf_release(auth->token_id);
+    auth->token_id = exchange->token_authenticated ? buf_new(mem, id.size) : NULL;
+    if (auth->token_id != NULL) memcpy(auth->token_id->data, id.data, id.size);
+    return auth->token_id != NULL || !exchange->token_authenticated;
+}
+
 /* A parked request ends through its `gone`. */
 static void release(void *session)
 {
@@ -148,7 +221,8 @@ static void complete(struct inbound *in)
                                   .name = exchange->user,
                                   .groups = exchange->groups,
                                   .token_authenticated = exchange->token_authenticated};
-    if (!authentication_set_principal(request->connection, &principal)) {
+    if (!authentication_set_principal(request->connection, &principal) ||
+        !remember_token(auth, request->shard->mem, exchange)) {
         request_close(request, "not enough memory for authentication");
         return;
     }
@@ -176,11 +250,11 @@ static void stepped(struct sasl_session *session, enum sasl_status status)
     session->exchange.reason = NULL;
     if (status == SASL_CONTINUE)
         send_token(in);
-    else if (status == SASL_COMPLETE)
+    else if (status == SASL_COMPLETE && credential_is_unchanged(&session->exchange))
         complete(in);
     else if (status == SASL_FAILED)
         reject(in, view_of_string(session->exchange.message));
-    else
+    else /* The client tries again. It would take an error as final. */
         authentication_reply_and_close(in->request, NULL);
 }
 

@@ -349,7 +349,7 @@ static void warn_if_unencrypted(const struct node *node,
 
 static void warn_if_too_open(const struct node *node, const struct sasl_listener *listener)
 {
-    const char *risk = token_users_risk(node, listener->profile);
+    const char *risk = token_users_risk(listener->profile);
     if (risk != NULL)
         say(node->say, SAY_WARN, SAY_IN_CONFIG, "listener %s %s" SEE_OAUTH_TOO_OPEN, listener->name,
             risk);
@@ -431,13 +431,27 @@ int sasl_node_listen(struct node *first, const struct node_listener *listener)
     return add_listener(first, listener, true);
 }
 
-void sasl_node_retry(struct node *first)
+/* Other changes wait until the listener opens again, as in Kafka. A removal must not. */
+static void withdraw_users(struct node *first, const struct node_listener *in)
+{
+    struct sasl_listener *known = sasl_node_listener(first->process, view_of_string(in->name));
+    known->dynamic = known->dynamic || has_dynamic_sasl(first);
+    if (!known->dynamic || !known->profile->enabled[SASL_PLAIN]) return;
+    struct sasl_listener *newer = listener_new(first, in);
+    if (newer == NULL) return;
+    struct source source = {.node = first, .mechanisms = VIEW("PLAIN"), .settings.say = &silent};
+    if (open_profile(&source, newer) == NULL)
+        sasl_profile_withdraw_users(known->profile, newer->profile);
+    listener_free(newer);
+}
+
+void sasl_node_follow(struct node *first)
 {
     for (uint32_t i = 0; i < first->options.listener_count; i++) {
         const struct node_listener *in = &first->options.listeners[i];
-        if (first->listeners[i] != NULL && uses_sasl(in) &&
-            sasl_node_fault(first->process, in->name) != NULL)
-            (void)add_listener(first, in, true);
+        if (first->listeners[i] == NULL || !uses_sasl(in)) continue;
+        if (sasl_node_fault(first->process, in->name) != NULL) (void)add_listener(first, in, true);
+        withdraw_users(first, in);
     }
 }
 

@@ -8,6 +8,9 @@
 #include "core/acl/acl_groups.h"
 #include "core/step.h"
 
+struct authentication;
+struct map;
+
 /* Uses the static configuration; may wait for a JWKS endpoint.
  * 0, -ENOMEM, or -EINVAL, which is logged. */
 MUST_USE int sasl_node_open(struct node *first);
@@ -23,8 +26,15 @@ void sasl_node_close(struct process *process); /* After the shards have closed. 
  * it cannot be applied. Returns as sasl_node_open(). */
 MUST_USE int sasl_node_listen(struct node *first, const struct node_listener *listener);
 
-/* Opens the closed mechanisms whose dynamic configs have been repaired. */
-void sasl_node_retry(struct node *first);
+/* After a change of the dynamic configs: opens the closed mechanisms that have been repaired, and
+ * withdraws the PLAIN users that have been removed. */
+void sasl_node_follow(struct node *first);
+
+/* An authentication_check. `deleted` has the image's keys of SCRAM credentials that count as
+ * deleted even if they exist again. Thread: the node's shard. */
+const char *sasl_node_recheck(const struct node *node,
+                              struct authentication *auth,
+                              const struct map *deleted);
 
 /* Why a listener has closed mechanisms, until the node closes; or NULL. Any thread. */
 const char *sasl_node_fault(const struct process *process, const char *listener);

@@ -19,13 +19,9 @@ static bool is_shared(struct view names, struct view user)
 static bool is_plain_user(const struct process *process, struct view user)
 {
     for (const struct sasl_listener *at = process->sasl; at != NULL; at = at->next) {
-        if (at->profile == NULL || sasl_node_listener(process, view_of_string(at->name)) != at)
-            continue;
-        for (const struct jaas_option *o = at->profile->plain.options; o != NULL; o = o->next) {
-            struct view name = o->name;
-            if (o->module == JAAS_PLAIN && view_skip(&name, "user_") && view_equal(name, user))
-                return true;
-        }
+        if (at->profile != NULL && sasl_node_listener(process, view_of_string(at->name)) == at &&
+            sasl_profile_has_plain_user(at->profile, user))
+            return true;
     }
     return false;
 }
@@ -53,19 +49,12 @@ bool token_users_refuses(const struct node *node,
            is_plain_user(node->process, user) || is_scram_user(node, user);
 }
 
-static bool has_acls(const struct node *node)
-{
-    const struct node_options *options = &node->options;
-    return options->setting != NULL &&
-           options->setting(options->setting_context, VIEW("authorizer.class.name")).size > 0;
-}
-
-const char *token_users_risk(const struct node *node, const struct sasl_profile *profile)
+const char *token_users_risk(const struct sasl_profile *profile)
 {
     struct sasl_name_rules rules = sasl_profile_name_rules(profile);
     if (sasl_profile_admits_strangers(profile))
         return "admits Google's tokens for the accounts of any company; set dohle.oauthbearer.required.claims=hd=DOMAIN";
-    if (rules.may_collide && !rules.refuses_local && has_acls(node))
+    if (rules.may_collide && !rules.refuses_local)
         return "lets a user of the identity provider take the name of a local user or a super user; set dohle.oauthbearer.refuse.local.users=true";
     return NULL;
 }

@@ -19,4 +19,4 @@ bool token_users_refuses(const struct node *node,
 
 /* Whom such a listener admits that it probably should not, as constant text that follows the
  * listener's name; or NULL. */
-const char *token_users_risk(const struct node *node, const struct sasl_profile *profile);
+const char *token_users_risk(const struct sasl_profile *profile);

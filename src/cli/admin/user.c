@@ -101,10 +101,18 @@ static int run_set(struct cli *cli)
 
 /* ---- delete ---------------------------------------------------------------------------------- */
 
+/* Deleting the command's own credential ends its access, so that comes last. */
+static bool is_own(const struct talk *talk, struct view user)
+{
+    return talk->security.login != NULL && view_equal(talk->security.login->username, user);
+}
+
 static int delete_user(struct talk *talk, struct view user)
 {
     bool found = false;
-    for (size_t i = 0; i < ARRAY_SIZE(mechanisms); i++) {
+    bool reversed = is_own(talk, user) && talk->security.login->mechanism == mechanisms[0];
+    for (size_t n = 0; n < ARRAY_SIZE(mechanisms); n++) {
+        size_t i = reversed ? ARRAY_SIZE(mechanisms) - 1 - n : n;
         if (!is_selected(talk->cli, mechanisms[i])) continue;
         int16_t error;
         if (!users_delete(talk, user, mechanisms[i], &error)) return CLI_FAILED;
@@ -120,8 +128,11 @@ static int run_delete(struct cli *cli)
 {
     struct talk talk;
     int opened = (int)talk_open(cli, &talk), code = opened;
-    for (int i = 0; opened == CLI_OK && i < cli->word_count; i++)
-        if (delete_user(&talk, view_of_string(cli->words[i])) != CLI_OK) code = CLI_FAILED;
+    for (int own = 0; opened == CLI_OK && own <= 1; own++)
+        for (int i = 0; i < cli->word_count; i++) {
+            struct view user = view_of_string(cli->words[i]);
+            if (is_own(&talk, user) == own && delete_user(&talk, user) != CLI_OK) code = CLI_FAILED;
+        }
     talk_close(&talk);
     return code;
 }
@@ -214,7 +225,7 @@ const struct cli_command command_user_delete = {
     .summary = "delete the SCRAM credentials of users",
     .arguments = "NAME... [-b HOST:PORT] [--json]",
     .about =
-        "Open connections last until connections.max.reauth.ms. The user's ACLs and delegation tokens remain.",
+        "Dohle also closes the connections that logged in with them, and removes the delegation tokens of a user who has no credential left. The ACLs remain.",
     .options = delete_options,
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,

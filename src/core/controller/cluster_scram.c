@@ -6,6 +6,7 @@
  * already has that form. */
 #include "core/controller/cluster_internal.h"
 
+#include "core/controller/cluster_token.h"
 #include "core/metadata/feature.h"
 #include "core/names.h"
 #include "gen/alter_user_scram_credentials_request.h"
@@ -21,8 +22,9 @@
 struct scramming {
     struct cluster *cluster;
     struct step *step;
-    struct names names; /* Of all users of the request. */
-    struct names told;  /* Already refused. */
+    struct names names;  /* Of all users of the request. */
+    struct names told;   /* Already refused. */
+    uint32_t token_room; /* The records that the request itself leaves free. */
     bool allowed;
     struct alter_user_scram_credentials_response *out;
 };
@@ -81,6 +83,18 @@ static bool scram_check_deletion(
     return true;
 }
 
+/* A user could go on logging in with a delegation token, so the last credential takes them along.
+ */
+static enum step_result scram_delete_tokens(struct scramming *s, struct view user, int8_t mechanism)
+{
+    int8_t other =
+        mechanism == CLUSTER_SCRAM_SHA_256 ? CLUSTER_SCRAM_SHA_512 : CLUSTER_SCRAM_SHA_256;
+    bool has_other = false;
+    if (!image_scram(s->cluster->image, other, user, &has_other)) return STEP_E_MEMORY;
+    return has_other ? STEP_DONE
+                     : cluster_token_remove_owned(s->cluster->image, s->step, user, &s->token_room);
+}
+
 static enum step_result scram_delete(
     struct scramming *s,
     const struct alter_user_scram_credentials_request_scram_credential_deletion *in,
@@ -91,6 +105,14 @@ static enum step_result scram_delete(
     result->error_code = error;
     result->error_message = scram_says(error);
     if (error != KAFKA_NONE) return STEP_DONE;
+    enum step_result tokens = scram_delete_tokens(s, in->name, in->mechanism);
+    if (tokens == STEP_E_MEMORY) return tokens;
+    if (tokens == STEP_MORE) {
+        result->error_code = KAFKA_POLICY_VIOLATION;
+        result->error_message =
+            VIEW("the user has more delegation tokens than one request removes; repeat it");
+        return STEP_DONE;
+    }
     struct remove_user_scram_credential_record *record =
         step_add(s->step, &wire_remove_user_scram_credential_record, 0);
     if (record == NULL) return STEP_E_MEMORY;
@@ -220,6 +242,7 @@ enum step_result cluster_alter_scram(struct cluster *cluster,
         return STEP_E_MEMORY;
     if (!cluster->active) return scram_none(&s, in, KAFKA_NOT_CONTROLLER);
     if (count > step_room(step)) return scram_none(&s, in, KAFKA_POLICY_VIOLATION);
+    s.token_room = step_room(step) - count;
     for (int32_t i = 0; i < in->deletions.count; i++)
         (void)names_see(&s.names, in->deletions.items[i].name);
     for (int32_t i = 0; i < in->upsertions.count; i++)

@@ -2,6 +2,7 @@
 #include "core/controller/cluster_token.h"
 
 #include "core/metadata/feature.h"
+#include "core/metadata/image_walk.h"
 #include "gen/errors.h"
 #include "gen/remove_delegation_token_record.h"
 
@@ -148,6 +149,26 @@ int16_t cluster_token_expire(const struct cluster_token_call *call,
     if (has_expired(call->step, token)) return KAFKA_DELEGATION_TOKEN_EXPIRED;
     *expiry_wall_ms = set_expiry(call->step, token, period_ms);
     return KAFKA_NONE;
+}
+
+enum step_result cluster_token_remove_owned(const struct image *image,
+                                            struct step *step,
+                                            struct view user,
+                                            uint32_t *room)
+{
+    struct view owner = cluster_token_principal(step->arena, VIEW("User"), user);
+    struct image_walk walk = image_walk_key(image, IMAGE_TOKEN_BY_PRINCIPAL, owner);
+    for (const struct image_object *object; (object = image_walk_next(&walk)) != NULL;) {
+        struct step_record record;
+        if (!step_decode(((const struct image_raw *)object)->record, step->arena, &record))
+            return STEP_E_MEMORY;
+        const struct delegation_token_record *token = record.value.value;
+        if (!view_equal(token->owner, owner)) continue;
+        if (*room == 0) return STEP_MORE;
+        --*room;
+        remove_token(step, token->token_id);
+    }
+    return step->arena->failed ? STEP_E_MEMORY : STEP_DONE;
 }
 
 enum step_result cluster_token_sweep(const struct image *image, struct step *step)

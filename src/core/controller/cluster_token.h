@@ -38,5 +38,12 @@ int16_t cluster_token_expire(const struct cluster_token_call *call,
                              int64_t period_ms,
                              int64_t *expiry_wall_ms);
 
+/* Removes the tokens that this user owns, and takes their number from `*room`. STEP_MORE: the room
+ * is used up, and some remain. */
+MUST_USE enum step_result cluster_token_remove_owned(const struct image *image,
+                                                     struct step *step,
+                                                     struct view user,
+                                                     uint32_t *room);
+
 /* Removes expired tokens. STEP_MORE: the batch is full. O(tokens). */
 MUST_USE enum step_result cluster_token_sweep(const struct image *image, struct step *step);

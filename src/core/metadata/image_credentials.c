@@ -15,14 +15,19 @@ static const void *find(const struct image *image,
     return !bytes.null && step_decode(bytes, arena, &record) ? record.value.value : NULL;
 }
 
+struct view image_credentials_scram_key(int8_t mechanism, struct view user, struct arena *arena)
+{
+    uint8_t *key = arena_take(arena, 1 + (size_t)user.size);
+    return key == NULL ? VIEW_NULL : image_configs_key(key, mechanism, user);
+}
+
 const struct user_scram_credential_record *image_credentials_scram(const struct image *image,
                                                                    int8_t mechanism,
                                                                    struct view user,
                                                                    struct arena *arena)
 {
-    uint8_t *key = arena_take(arena, 1 + (size_t)user.size);
-    return key == NULL ? NULL
-                       : find(image, IMAGE_SCRAM, image_configs_key(key, mechanism, user), arena);
+    struct view key = image_credentials_scram_key(mechanism, user, arena);
+    return key.null ? NULL : find(image, IMAGE_SCRAM, key, arena);
 }
 
 const struct delegation_token_record *image_credentials_token(const struct image *image,

@@ -8,6 +8,9 @@
 #include "gen/no_op_record.h"
 #include "gen/user_scram_credential_record.h"
 
+/* The key of the credential's slot, in the arena. Null: the arena has failed. */
+struct view image_credentials_scram_key(int8_t mechanism, struct view user, struct arena *arena);
+
 const struct user_scram_credential_record *image_credentials_scram(const struct image *image,
                                                                    int8_t mechanism,
                                                                    struct view user,

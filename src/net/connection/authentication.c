@@ -1,6 +1,7 @@
 /* authentication.c - the identity of an inbound connection, and what it may send without one. */
 #include "net/connection/connection_state.h"
 #include "net/runtime/auth_lanes.h"
+#include "net/transport/transport_recheck.h"
 
 static void timed_out(struct shard *shard, struct shard_timer *timer)
 {
@@ -55,6 +56,7 @@ void authentication_close(struct connection *connection)
     if (auth->session != NULL) auth->closed(auth->session);
     shard_timer_cancel(&auth->timeout);
     buf_release(auth->principal);
+    buf_release(auth->token_id);
     connection->auth = mem_put(connection->shard->mem, auth, sizeof(*auth));
 }
 
@@ -98,6 +100,48 @@ const char *authentication_admit(struct authentication *auth, const struct net_h
     if (auth->state == AUTHENTICATION_VERSIONS) expected = !expected;
     if (auth->state == AUTHENTICATION_HANDSHAKE) expected = key == SASL_HANDSHAKE_KEY;
     return expected ? NULL : "unexpected request during SASL authentication";
+}
+
+struct view authentication_user(const struct authentication *auth)
+{
+    return view_of(auth->principal->data + auth->type_bytes, auth->name_bytes);
+}
+
+struct view authentication_listener(const struct authentication *auth)
+{
+    return view_of_string(auth->connection->listener->name);
+}
+
+void authentication_set_check(struct shard *shard, authentication_check *check)
+{
+    shard->connections->check_login = check;
+}
+
+void authentication_recheck(struct connection *connection)
+{
+    struct authentication *auth = connection->auth;
+    authentication_check *check = connection->shard->connections->check_login;
+    if (auth == NULL) return;
+    const char *why = transport_recheck(&connection->transport, authentication_listener(auth));
+    if (why == NULL && check != NULL && auth->principal != NULL &&
+        connection->listener->protocol != LISTENER_SSL)
+        why = check(connection->shard, auth);
+    if (why == NULL) return;
+    /* A waiting fetch would return later records. Any other request gets its response, since it
+     * may be the one that has deleted the credential. */
+    if (connection->fetches)
+        connection_close(connection, why);
+    else
+        connection_drain(connection, why);
+}
+
+void authentication_recheck_all(struct shard *shard)
+{
+    struct list *all = &shard->connections->open;
+    for (struct list *node = all->next, *next; node != all; node = next) {
+        next = node->next; /* A close takes out only its own connection. */
+        authentication_recheck(container_of(node, struct connection, link));
+    }
 }
 
 static int64_t job_run(struct io *io, void *argument)

@@ -41,6 +41,7 @@ struct authentication {
 
     /* The handlers' own. */
     uint8_t mechanism;
+    struct buf *token_id; /* Of the delegation token of the login, or NULL. Released with it. */
     int64_t reauthenticate_from_ms;
     void *session;
     void (*closed)(void *session); /* Called if the connection closes while `session` is set. */
@@ -66,6 +67,19 @@ void authentication_enter(struct authentication *auth, enum authentication_state
 
 /* Counts a frame. Returns why it closes the connection, or NULL if it may be handled. */
 const char *authentication_admit(struct authentication *auth, const struct net_handler *handler);
+
+/* Why the credential of a SASL login is no longer valid, as a literal for the log; or NULL. It may
+ * bring `expiry_ms` forward. */
+typedef const char *authentication_check(struct shard *shard, struct authentication *auth);
+void authentication_set_check(struct shard *shard, authentication_check *check);
+
+/* Closes the connection if its client certificate or its login is no longer valid. */
+void authentication_recheck(struct connection *connection);
+void authentication_recheck_all(struct shard *shard); /* O(connections). */
+
+/* Of a connection that has logged in. They live until it closes or logs in again. */
+struct view authentication_user(const struct authentication *auth);
+struct view authentication_listener(const struct authentication *auth);
 
 /* Ends a request of RAW_TOKENS with a token that has no header. Null: sends nothing. */
 void authentication_reply_raw(struct request *request, struct view token);

@@ -60,6 +60,8 @@ static void arrived(void *owner, struct letter *letter)
         connection_close(connection, NULL);
     else if (atomic_load_explicit(&connection->listener->removed, memory_order_relaxed))
         connection_drain(connection, CONNECTION_LISTENER_REMOVED); /* It has missed the drain. */
+    else
+        authentication_recheck(connection); /* Both shards may have checked during the move. */
 }
 
 static void depart(struct connection *connection)

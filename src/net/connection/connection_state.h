@@ -174,6 +174,7 @@ struct connections {
     uint32_t spare_chunk_count;
     /* For broker listeners and for controller listeners; may be NULL. */
     void (*on_close[2])(struct shard *shard, uint64_t connection_id);
+    authentication_check *check_login; /* May be NULL. */
     struct say_limit close_log_limit;
 };
 

@@ -24,7 +24,8 @@ static void established(void *owner, const struct transport_handshake *result)
     }
     metric_add(metrics, METRIC_TLS_HANDSHAKES, 1);
     if (connection->listener->protocol == LISTENER_SASL_SSL) authentication_begin(connection);
-    if (result->principal == NULL) return;
+    authentication_recheck(connection); /* The stores may have changed during the handshake. */
+    if (result->principal == NULL || connection->state == CONNECTION_CLOSED) return;
     struct principal principal = {.type = PRINCIPAL_USER,
                                   .name = view_of_string(result->principal)};
     if (!authentication_set_principal(connection, &principal))

@@ -201,7 +201,7 @@ static void parse_option(struct parser *p, unsigned module)
     if (option == NULL) return;
     if (!out_is_utf8(name) || !out_is_utf8(value))
         differ(p, "an option is not UTF-8, and Java replaces such bytes; save the file as UTF-8");
-    *option = (struct jaas_option){*p->module_start, (enum jaas_module)module, name, value};
+    *option = (struct jaas_option){*p->module_start, (enum jaas_module)module, name, value, false};
     if (p->out.shadowed_line == 0 && is_shadowed(p, option)) p->out.shadowed_line = p->out.line;
     *p->module_start = option;
     if (p->module_end == NULL) p->module_end = option;

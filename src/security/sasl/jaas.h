@@ -13,6 +13,7 @@ struct jaas_option {
         *next; /* Of lower precedence: modules in order, and each from its end. */
     enum jaas_module module;
     struct view name, value; /* Followed by NUL. */
+    _Atomic bool withdrawn;  /* Of a PLAIN user; see sasl_profile_withdraw_users(). */
 };
 
 struct jaas {

@@ -101,9 +101,25 @@ static struct view option_or(struct sasl_settings *settings, const char *name, c
     return value.size > 0 ? view_copy(settings->arena, value) : view_of_string(fallback);
 }
 
+/* Kafka's manual sets up unsigned tokens with an option such as unsecuredLoginStringClaim_sub. */
+static bool asks_for_unsigned_tokens(struct sasl_settings *settings)
+{
+    for (const struct jaas_option *o = settings->jaas.options; o != NULL; o = o->next) {
+        struct view name = o->name;
+        if (o->module == JAAS_OAUTHBEARER && view_skip(&name, "unsecured")) return true;
+    }
+    return view_contains(sasl_setting(settings, "sasl.server.callback.handler.class"), "Unsecured");
+}
+
 static void open_unsecured(struct sasl_settings *settings, struct jwt_validator *out)
 {
     if (!sasl_settings_require(settings, JAAS_OAUTHBEARER, "OAuthBearerLoginModule")) return;
+    if (!asks_for_unsigned_tokens(settings)) {
+        (void)sasl_settings_fail(
+            settings,
+            "OAUTHBEARER needs sasl.oauthbearer.jwks.endpoint.url to verify tokens; to accept unsigned ones, with which anyone can log in as any user, add the option unsecuredLoginStringClaim_sub=\"NAME\" to the JAAS entry");
+        return;
+    }
     out->subject_claim = option_or(settings, "unsecuredValidatorPrincipalClaimName", "sub");
     out->scope_claim = option_or(settings, "unsecuredValidatorScopeClaimName", "scope");
     out->required_scope = option_or(settings, "unsecuredValidatorRequiredScope", "");

@@ -50,9 +50,17 @@ void jwt_admission_open(struct sasl_settings *settings, struct jwt_validator *ou
     if (view_contains(out->names.shared, ",User:") || view_contains(out->names.shared, ", User:"))
         (void)sasl_settings_fail(settings, SHARED_USERS
                                  " must have semicolons between its names, as super.users has");
-    out->names.may_collide = names_may_collide(out);
-    if (!config_parse_bool(sasl_setting(settings, REFUSE_LOCAL), &out->names.refuses_local))
+    struct view authorizer = settings->lookup(settings->context, VIEW("authorizer.class.name"));
+    struct view refuses = sasl_setting_given(settings, REFUSE_LOCAL);
+    out->names.may_collide = authorizer.size > 0 && names_may_collide(out);
+    out->names.refuses_local = out->names.may_collide;
+    if (!refuses.null && !config_parse_bool(refuses, &out->names.refuses_local))
         (void)sasl_settings_fail(settings, REFUSE_LOCAL " must be true or false");
+    if (settings->as_kafka && refuses.null && out->names.refuses_local &&
+        out->names.shared.size == 0)
+        say(settings->say, SAY_WARN, SAY_IN_CONFIG,
+            "listener %s: unlike Kafka, Dohle refuses a token that names a super user or a user with a password; list those who log in with tokens in " SHARED_USERS,
+            settings->listener);
     if (out->names.shared.size > 0 && !out->names.refuses_local)
         say(settings->say, SAY_WARN, SAY_IN_CONFIG,
             "listener %s: " SHARED_USERS " has no effect without " REFUSE_LOCAL "=true",

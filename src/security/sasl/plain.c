@@ -1,16 +1,40 @@
 /* plain.c - SASL/PLAIN (RFC 4616). Users are the JAAS options user_NAME="PASSWORD". */
 #include "security/sasl/inside.h"
 
+/* Null: there is no such user. It reads all options, so that the time does not reveal that. */
+static struct view password_of(const struct sasl_profile *profile, struct view user)
+{
+    struct view password = VIEW_NULL;
+    for (const struct jaas_option *o = profile->plain.options; o != NULL; o = o->next) {
+        struct view name = o->name;
+        if (o->module == JAAS_PLAIN && view_skip(&name, "user_") && view_equal(name, user) &&
+            password.null && !o->withdrawn)
+            password = o->value;
+    }
+    return password;
+}
+
+bool sasl_profile_has_plain_user(const struct sasl_profile *profile, struct view user)
+{
+    return !password_of(profile, user).null;
+}
+
+void sasl_profile_withdraw_users(struct sasl_profile *profile, const struct sasl_profile *newer)
+{
+    for (const struct jaas_option *o = profile->plain.options; o != NULL; o = o->next) {
+        struct view name = o->name;
+        if (o->module != JAAS_PLAIN || !view_skip(&name, "user_")) continue;
+        struct view password = password_of(newer, name);
+        /* A user who comes back with another password must not revive the old one. */
+        ((struct jaas_option *)(uintptr_t)o)->withdrawn =
+            password.null || (o->withdrawn && !view_equal(password, o->value));
+    }
+}
+
 /* Compares digests, also for an unknown user, so that the time reveals neither. */
 static bool password_matches(struct sasl_exchange *exchange, struct view user, struct view password)
 {
-    struct view expected = VIEW_NULL;
-    for (const struct jaas_option *o = exchange->profile->plain.options; o != NULL; o = o->next) {
-        struct view name = o->name;
-        if (o->module == JAAS_PLAIN && view_skip(&name, "user_") && view_equal(name, user) &&
-            expected.null)
-            expected = o->value;
-    }
+    struct view expected = password_of(exchange->profile, user);
     /* An unknown name may be a password typed into the wrong field: it is not logged. */
     if (!expected.null) exchange->user = view_copy(&exchange->arena, user);
     return sasl_secrets_equal(sasl_hash(&exchange->arena, SASL_PLAIN, password),

@@ -78,6 +78,13 @@ void sasl_profile_close(struct sasl_profile *profile); /* Accepts NULL. */
 /* A profile without any mechanism, in the arena. NULL: no memory. */
 MUST_USE struct sasl_profile *sasl_profile_closed(struct arena *arena);
 
+/* Whether PLAIN admits this user. */
+bool sasl_profile_has_plain_user(const struct sasl_profile *profile, struct view user);
+
+/* From now on, the profile admits only those of its PLAIN users that `newer` has too. Other threads
+ * may use it meanwhile. */
+void sasl_profile_withdraw_users(struct sasl_profile *profile, const struct sasl_profile *newer);
+
 /* The listener's sasl.enabled.mechanisms, constant or in the settings' arena. */
 struct view sasl_enabled_mechanisms(struct sasl_settings *settings);
 
@@ -109,7 +116,7 @@ bool sasl_profile_has_optional_groups(const struct sasl_profile *profile);
 struct sasl_name_rules {
     bool refuses_local;
     struct view shared; /* The exceptions, separated by semicolons. */
-    bool may_collide;   /* The names seem to be chosen by people, and are not generated ids. */
+    bool may_collide;   /* There are ACLs, and people seem to choose the names in tokens. */
 };
 
 /* Zeroed without OAUTHBEARER. The view belongs to the profile. */
@@ -174,6 +181,8 @@ struct sasl_exchange {
     struct view output; /* Null: no token. */
     struct view user;   /* Only claimed, until SASL_COMPLETE. */
     struct view groups; /* Of `user`, as in core/acl/acl_groups.h. */
+    /* Of a SCRAM server: the user or token that it has looked up, and the user's key then. */
+    struct view credential_name, credential_key;
     bool token_authenticated;
     int64_t expiry_wall_ms; /* Of the credential; 0: none. */
     const char *reason;     /* Of a failure, for the log. Has no secret, but is not escaped. */

@@ -105,6 +105,8 @@ static void find_credential(struct sasl_exchange *exchange, struct view name)
         scram->invalid = token ? "unknown delegation token" : "unknown user for this mechanism";
         return;
     }
+    exchange->credential_name = name;
+    exchange->credential_key = credential->stored_key;
     exchange->user = token ? credential->owner : name;
     if (token) exchange->groups = ACL_GROUPS_UNREAD;
     if (credential->iterations < SCRAM_ITERATIONS_MIN)

@@ -177,7 +177,8 @@ static void add(struct arena *arena, struct jaas *to, const char *name, struct v
 {
     struct jaas_option *added = arena_get(arena, sizeof(*added));
     if (added == NULL) return;
-    *added = (struct jaas_option){to->options, JAAS_OAUTHBEARER, view_of_string(name), value};
+    *added =
+        (struct jaas_option){to->options, JAAS_OAUTHBEARER, view_of_string(name), value, false};
     to->options = added;
 }
 

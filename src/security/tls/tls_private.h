@@ -104,8 +104,14 @@ struct tls_revocation *tls_revocation_new(const struct tls_settings *settings,
 void tls_revocation_free(struct tls_revocation *revocation); /* Accepts NULL. */
 /* The lists that `issuer` has signed. The caller frees them and the stack. NULL: no memory. */
 STACK_OF(X509_CRL) * tls_revocation_lists(struct tls_revocation *revocation, const X509 *issuer);
+/* Loads the file if it has changed. Returns how often it has been loaded. */
+uint32_t tls_revocation_refresh(struct tls_revocation *revocation);
+/* Whether a loaded list of `issuer` revokes the certificate. Reads no file. */
+bool tls_revocation_names(struct tls_revocation *revocation, X509 *certificate, const X509 *issuer);
 
 /* tls_verify.c */
+/* Whether the truststore has a certificate of this verified chain, or the issuer of one. */
+bool tls_verify_has_anchor(const struct tls_context *context, STACK_OF(X509) * chain);
 bool tls_is_issuer(X509 *issuer, X509 *subject);                 /* By name and signature. */
 MUST_USE bool tls_verify_configure(struct tls_context *context); /* False: no memory. */
 /* For OpenSSL's verify callback, whose verdict is `ok`. False: `store` has the error. */
@@ -130,3 +136,4 @@ MUST_USE bool tls_rules_apply(const struct tls_rule *rules,
 
 /* tls_session.c */
 BIO_METHOD *tls_buffers_method_new(void);
+const SSL *tls_session_ssl(const struct tls_session *session);

@@ -1,8 +1,8 @@
 /* tls_revocation.c - certificate revocation lists from one file, PEM or DER.
  *
  * Each handshake that verifies a certificate looks at the file and loads it again if it has
- * changed, so a revocation applies to the next connection. A file that cannot be loaded leaves the
- * previous lists in use until they expire. */
+ * changed, so a revocation applies to the next connection. tls_recheck.h is for the open ones. A
+ * file that cannot be loaded leaves the previous lists in use until they expire. */
 #include "security/tls/tls_private.h"
 
 #include <ctype.h>
@@ -23,6 +23,7 @@ struct tls_revocation {
     pthread_mutex_t lock; /* For the rest. */
     STACK_OF(X509_CRL) * lists;
     struct stat parsed; /* Of the file when it was last parsed. */
+    uint32_t loads;
     bool warned;
 };
 
@@ -105,6 +106,7 @@ static const char *load_if_changed(struct tls_revocation *revocation)
     sk_X509_CRL_pop_free(problem == NULL ? revocation->lists : lists, X509_CRL_free);
     if (problem != NULL) return problem;
     revocation->lists = lists;
+    revocation->loads++;
     revocation->warned = false;
     if (revocation->say != NULL) log_loaded(revocation);
     return NULL;
@@ -144,18 +146,51 @@ static void keep_signed(STACK_OF(X509_CRL) * lists, const X509 *issuer)
             X509_CRL_free(sk_X509_CRL_delete(lists, i));
 }
 
-STACK_OF(X509_CRL) * tls_revocation_lists(struct tls_revocation *revocation, const X509 *issuer)
+/* With the lock. */
+static void reload(struct tls_revocation *revocation)
 {
-    STACK_OF(X509_CRL) *found = sk_X509_CRL_new_null();
-    if (found == NULL) return NULL;
-    (void)ERR_set_mark();
-    (void)pthread_mutex_lock(&revocation->lock);
     const char *problem = load_if_changed(revocation);
     if (problem != NULL && !revocation->warned && revocation->say != NULL)
         say(revocation->say, SAY_WARN, SAY_IN_NET,
             "%s: %s: %s; the previous revocation lists stay in use",
             tls_setting_name(TLS_CRL_LOCATION), revocation->path, problem);
     revocation->warned |= problem != NULL;
+}
+
+uint32_t tls_revocation_refresh(struct tls_revocation *revocation)
+{
+    (void)ERR_set_mark();
+    (void)pthread_mutex_lock(&revocation->lock);
+    reload(revocation);
+    uint32_t loads = revocation->loads;
+    (void)pthread_mutex_unlock(&revocation->lock);
+    (void)ERR_pop_to_mark();
+    return loads;
+}
+
+bool tls_revocation_names(struct tls_revocation *revocation, X509 *certificate, const X509 *issuer)
+{
+    bool revoked = false;
+    (void)ERR_set_mark();
+    (void)pthread_mutex_lock(&revocation->lock);
+    for (int i = 0; i < sk_X509_CRL_num(revocation->lists) && !revoked; i++) {
+        X509_CRL *list = sk_X509_CRL_value(revocation->lists, i);
+        X509_REVOKED *entry = NULL;
+        revoked = X509_CRL_get0_by_cert(list, &entry, certificate) == 1 &&
+                  X509_CRL_verify(list, X509_get0_pubkey(issuer)) == 1;
+    }
+    (void)pthread_mutex_unlock(&revocation->lock);
+    (void)ERR_pop_to_mark();
+    return revoked;
+}
+
+STACK_OF(X509_CRL) * tls_revocation_lists(struct tls_revocation *revocation, const X509 *issuer)
+{
+    STACK_OF(X509_CRL) *found = sk_X509_CRL_new_null();
+    if (found == NULL) return NULL;
+    (void)ERR_set_mark();
+    (void)pthread_mutex_lock(&revocation->lock);
+    reload(revocation);
     for (int i = 0; i < sk_X509_CRL_num(revocation->lists); i++) {
         X509_CRL *list = sk_X509_CRL_value(revocation->lists, i);
         if (X509_NAME_cmp(X509_CRL_get_issuer(list), X509_get_subject_name(issuer)) == 0 &&

@@ -307,6 +307,11 @@ void tls_shutdown(struct tls_session *session, struct tls_buffers *buffers)
 
 /* ---- the peer -------------------------------------------------------------------------------- */
 
+const SSL *tls_session_ssl(const struct tls_session *session)
+{
+    return session->ssl;
+}
+
 bool tls_session_principal(struct tls_session *session, char out[TLS_NAME_BYTES])
 {
     const X509 *peer = SSL_get0_peer_certificate(session->ssl);

@@ -180,6 +180,15 @@ static bool issued_by_truststore(const struct tls_context *context, X509 *certif
     return false;
 }
 
+bool tls_verify_has_anchor(const struct tls_context *context, STACK_OF(X509) * chain)
+{
+    for (int i = 0; i < sk_X509_num(chain); i++)
+        if (in_truststore(context, sk_X509_value(chain, i))) return true;
+    for (int i = 0; i < sk_X509_num(chain); i++)
+        if (issued_by_truststore(context, sk_X509_value(chain, i))) return true;
+    return false;
+}
+
 static bool can_sign(X509 *certificate)
 {
     return (X509_get_key_usage(certificate) & KU_DIGITAL_SIGNATURE) != 0;

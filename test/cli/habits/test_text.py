@@ -20,7 +20,7 @@ def test_a_file_gives_the_clean_result_or_names_utf16(tmp_path, monkeypatch):
                          "listener.name.p.plain.sasl.jaas.config": sasl.jaas("PLAIN", user_ann="secret"),
                          "listener.name.p.scram-sha-256.sasl.jaas.config": sasl.jaas("SCRAM-SHA-256"),
                          "listener.name.o.sasl.enabled.mechanisms": "OAUTHBEARER",
-                         "listener.name.o.oauthbearer.sasl.jaas.config": sasl.jaas("OAUTHBEARER"),
+                         "listener.name.o.oauthbearer.sasl.jaas.config": sasl.jaas("OAUTHBEARER", unsecuredLoginStringClaim_sub="node"),
                          "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL,P:SASL_PLAINTEXT,O:SASL_PLAINTEXT"})
     node.settings["listeners"] += f",SSL://{tls},P://{plain},O://{oauth}"
     monkeypatch.setenv("DOHLE_BOOTSTRAP", node.address)

@@ -44,7 +44,7 @@ class Grouped(Secured):
 
     def __init__(self, _users=(), settings=None, **nodes):
         super().__init__(settings={CLAIM: "groups", "sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER,SCRAM-SHA-256", **{
-            f"listener.name.{listener}.{mechanism.lower()}.sasl.jaas.config": sasl.jaas(mechanism)
+            f"listener.name.{listener}.{mechanism.lower()}.sasl.jaas.config": sasl.jaas(mechanism, unsecuredLoginStringClaim_sub="node")
             for listener in ("clients", "operators") for mechanism in ("OAUTHBEARER", "SCRAM-SHA-256")}, **(settings or {})}, **nodes)
 
     def start_with_policy(self):

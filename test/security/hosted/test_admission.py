@@ -93,14 +93,26 @@ def test_a_token_cannot_take_the_name_of_a_local_user():
         sign_on(client, provider)
 
 
-@pytest.mark.parametrize(("mock", "heading", "setting", "more"), [
-    (hosted.Keycloak, "Keycloak", REFUSE, {}), (hosted.Okta, "Okta", REFUSE, {}), (hosted.Google, "Google", REQUIRED, {ISSUER: "https://accounts.google.com"})])
-def test_earlier_settings_work_with_a_warning(mock, heading, setting, more):
+@pytest.mark.parametrize(("mock", "heading"), [(hosted.Keycloak, "Keycloak"), (hosted.Okta, "Okta")])
+def test_local_names_are_refused_by_default_where_people_choose_theirs(mock, heading):
+    with console(mock, heading, changes={REFUSE: None}) as (cluster, provider, _):
+        def admits(name):
+            return accepts(cluster[1].port, token_of(provider, aud=cluster.settings[AUDIENCE], sub=name, preferred_username=name))
+
+        assert admits("billing") and not admits("admin") and not admits("guest")
+        assert SHARED in cluster[1].output(10**6) and "oauth-too-open" not in cluster[1].output(10**6)
+        restart(cluster[1], {SHARED: "User:admin"})
+        assert admits("admin") and not admits("guest")
+
+
+@pytest.mark.parametrize(("mock", "heading", "setting", "value", "more"), [
+    (hosted.Keycloak, "Keycloak", REFUSE, "false", {}), (hosted.Google, "Google", REQUIRED, None, {ISSUER: "https://accounts.google.com"})])
+def test_open_settings_work_with_a_warning(mock, heading, setting, value, more):
     """The issuer is only compared with the tokens' here. The keys come from the mock."""
     with console(mock, heading, changes=more) as (cluster, provider, _):
         node, at = cluster[1], ["-b", cluster[1].address, *LOGIN]
         assert "oauth-too-open" not in node.output(10**6) + str(problems.findings(*at))
-        restart(node, {setting: None})
+        restart(node, {setting: value})
         token = token_of(provider, iss=cluster.settings[ISSUER], aud=cluster.settings[AUDIENCE], sub="admin", preferred_username="admin", email="a@b.example")
         assert accepts(node.port, token) and problems.see("oauth-too-open") in node.output(10**6)
         assert setting in str(problems.await_present("oauth-too-open", *at))
