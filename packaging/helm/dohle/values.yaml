@@ -48,9 +48,8 @@ scram:
 external:
   hosts: []
   annotations: {}
-  # true admits clients without a certificate or password there; false refuses values that would admit them.
-  # Unset, hosts without tls admit anybody, with a warning.
-  allowAnonymous: null
+  # true admits clients without a certificate or password there. Otherwise, hosts need tls.
+  allowAnonymous: false
 
 # The schema registry, at port 8081 of the release's Service. It admits the same clients as port 9092: with tls over HTTPS,
 # and with scram by Basic authentication.

@@ -136,6 +136,9 @@ def test_mistakes_are_rejected(release):
                          ({"registry": {"enabled": True}, "settings": {"dohle.registry.listener": "0.0.0.0:1"}}, "sets dohle.registry.listener itself"),
                          ({"settings": {"default.replication.factor": 5}}, "above brokers.replicas"),
                          ({"settings": {"log.retention.bytes": 2**60}}, "quotes"), ({"controllers": {"combined": 5}}, "controllers.combined"),
+                         ({"external": {"hosts": ["a"] * 3}}, "allowAnonymous"), ({"settings": {"super.users": "User:a"}}, "authorizer.class.name"),
+                         ({"settings": {"allow.everyone.if.no.acl.found": False}}, "authorizer.class.name"),
+                         ({"declare": {"file": "acls: [{principal: 'User:a', deny: all, topic: t}]"}}, "authorizer.class.name"),
                          ({"external": {"hosts": ["a"] * 3}, "tls": {"secretName": "tls"},
                            "settings": {"listener.name.external.ssl.client.auth": "none"}}, "allowAnonymous")):
         done = helm(release, values)
@@ -203,7 +206,7 @@ def test_upgrades_that_would_harm_are_refused(old):
 def test_who_gets_in(first):
     # TLS, SCRAM, external.allowAnonymous: who gets in at the ports 9091 (nodes), 9092 and 9094. None: the values are refused.
     anybody, holders = {"plaintext"}, {"certificate"}
-    table = {(False, False, None): (anybody, anybody, anybody), (True, False, None): (holders, holders, holders),
+    table = {(False, False, None): None, (True, False, None): (holders, holders, holders),
              (False, False, False): None, (False, False, True): (anybody, anybody, anybody),
              (False, True, False): None, (False, True, True): None,
              (True, False, False): (holders, holders, holders), (True, False, True): (holders, holders, {"no certificate", "certificate"}),

@@ -14,7 +14,6 @@ declare.yaml: {{ toJson . }}
 {{- $clients := ternary "SASL_SSL" $nodes (ne .Values.scram.secretName "") }}
 {{- $copies := min 3 .Values.brokers.replicas }}
 {{- $inSync := max 1 (sub $copies 1) }}
-{{- /* A service mesh's sidecar would make every visitor of the console look local. */}}
 {{- $all := dict
     "controller.quorum.voters" (include "dohle.voters" .)
     "controller.listener.names" "CONTROLLER"

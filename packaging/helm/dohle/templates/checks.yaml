@@ -16,11 +16,17 @@
 {{- if and (hasSuffix ".replication.factor" $name) (gt (int $value) (int $.Values.brokers.replicas)) }}{{ fail (printf "settings: %s is above brokers.replicas" $name) }}{{ end }}
 {{- end }}
 {{- if and (get .Values.settings "authorizer.class.name") (not (get .Values.settings "super.users")) }}{{ fail "settings: authorizer.class.name needs super.users with the nodes' principal: the subject of their certificate, or User:ANONYMOUS without tls" }}{{ end }}
+{{- if and (not (get .Values.settings "authorizer.class.name")) (ne (get .Values.settings "dohle.security.allow.unenforced" | toString | lower) "true") }}
+{{- $hint := "would not be enforced; in settings, set authorizer.class.name to org.apache.kafka.metadata.authorizer.StandardAuthorizer, and super.users to the nodes' principal" }}
+{{- if get (fromYaml ((.Values.declare).file | default "")) "acls" }}{{ fail (printf "the ACLs of declare.file %s" $hint) }}{{ end }}
+{{- if get .Values.settings "super.users" }}{{ fail (printf "super.users %s" $hint) }}{{ end }}
+{{- if eq (get .Values.settings "allow.everyone.if.no.acl.found" | toString | lower) "false" }}{{ fail (printf "allow.everyone.if.no.acl.found=false %s" $hint) }}{{ end }}
+{{- end }}
 {{- if and .Values.controllers.replicas .Values.controllers.combined }}{{ fail "controllers.combined is only for controllers.replicas=0" }}{{ end }}
 {{- if gt (int .Values.controllers.combined) (int .Values.brokers.replicas) }}{{ fail "controllers.combined is above brokers.replicas" }}{{ end }}
 {{- if and .Values.external.allowAnonymous .Values.scram.secretName }}{{ fail "external.allowAnonymous has no effect with scram.secretName; remove one of them" }}{{ end }}
 {{- if and .Values.external.hosts (not .Values.external.allowAnonymous) (not .Values.scram.secretName) }}
-{{- if and (not .Values.tls.secretName) (kindIs "bool" .Values.external.allowAnonymous) }}{{ fail "external.hosts without tls.secretName gives full access to anybody who reaches the load balancers; set tls.secretName, or external.allowAnonymous=true" }}{{ end }}
+{{- if not .Values.tls.secretName }}{{ fail "external.hosts without tls.secretName gives full access to anybody who reaches the load balancers; set tls.secretName, or external.allowAnonymous=true" }}{{ end }}
 {{- if ne (get .Values.settings "listener.name.external.ssl.client.auth" | default "required" | toString | lower) "required" }}{{ fail "settings: that listener.name.external.ssl.client.auth admits anybody from outside; it needs external.allowAnonymous=true" }}{{ end }}
 {{- end }}
 {{- include "dohle.checkUpgrade" . }}
