@@ -72,8 +72,10 @@ bitnami_stores() {
         add ssl.keystore.location "$keystore"
         [ -z "$password" ] || { add ssl.keystore.password "$password" && add ssl.truststore.password "$password"; }
     fi
-    client_auth=$(value 'ssl\.client\.auth')
-    add ssl.client.auth "${KAFKA_TLS_CLIENT_AUTH:-${client_auth:-required}}"
+    # The default is only for SSL listeners. Kafka ignores it on SASL_SSL, where the node would refuse it.
+    client_auth=${KAFKA_TLS_CLIENT_AUTH:-$(value 'ssl\.client\.auth')}
+    if used_protocols | grep -q ':ssl$'; then : "${client_auth:=required}"; fi
+    [ -z "$client_auth" ] || add ssl.client.auth "$client_auth"
     for name in $(used_protocols | sed -nE 's/:(sasl_)?ssl$//p'); do
         client_auth=$(printenv "KAFKA_TLS_$(printf '%s' "$name" | tr '[:lower:]-' '[:upper:]_')_CLIENT_AUTH") || continue
         add "listener.name.$name.ssl.client.auth" "$client_auth"

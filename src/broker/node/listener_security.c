@@ -86,6 +86,21 @@ bool listener_security_check_dynamic(const struct node *node)
     return check_resource(node, id) && (node->options.controller_only || check_resource(node, ""));
 }
 
+bool listener_security_check_acls(const struct node *node)
+{
+    if (image_count(node->image, IMAGE_ACL) == 0 || config_trim(authorizer_class(node)).size > 0)
+        return true;
+    if (view_is(broker_setting(node, VIEW(UNENFORCED_ALLOWED)), "true")) {
+        say(node->say, SAY_WARN, SAY_IN_CONFIG,
+            "the cluster has ACLs, but without authorizer.class.name this node enforces none");
+        return true;
+    }
+    say(node->say, SAY_ERROR, SAY_IN_CONFIG,
+        "the cluster has ACLs, which this node would not enforce; set " UNENFORCED_AUTHORIZER
+        " and super.users" UNENFORCED_HINT);
+    return false;
+}
+
 bool listener_security_check(struct node *node)
 {
     struct listeners_set set = {.count = node->options.listener_count};

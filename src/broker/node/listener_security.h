@@ -5,6 +5,12 @@
 #pragma once
 
 #include "broker/node/listeners.h"
+#include "broker/security/authorizer.h"
+
+/* For the refusals of a protection that is asked for, and that the node would not enforce. */
+#define UNENFORCED_ALLOWED    "dohle.security.allow.unenforced"
+#define UNENFORCED_HINT       "; to start without this protection, set " UNENFORCED_ALLOWED "=true"
+#define UNENFORCED_AUTHORIZER "authorizer.class.name=" AUTHORIZER_CLASS
 
 struct cluster_override;
 
@@ -19,6 +25,9 @@ bool listener_security_needs_plugin(const struct node_listener *listeners,
 /* False, and logged: a dynamic broker config is such a setting, or is invalid because its config
  * provider variable is not resolved. */
 MUST_USE bool listener_security_check_dynamic(const struct node *node);
+
+/* False, and logged: the cluster has ACLs, and the node would not enforce them. */
+MUST_USE bool listener_security_check_acls(const struct node *node);
 
 /* Whether the node's listeners could open with its static and dynamic configs. False: logged. */
 MUST_USE bool listener_security_check(struct node *node);

@@ -357,6 +357,7 @@ bool settings_load(struct settings *settings,
     settings_check_authorizer(settings);
     settings_tier(settings, source->strict);
     settings_check_unsupported(settings);
+    if (!settings->wrong) settings_check_protection(settings);
     if (settings->secured && !source->skip_java_options) java_options_check(config, say, SAY_WARN);
     return !settings->wrong && !config->failed;
 }

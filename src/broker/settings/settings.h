@@ -105,6 +105,10 @@ void settings_resolve_shards(struct settings *settings, bool size_default);
 /* Validate authorizer.class.name, super.users and early.start.listeners, after the listeners. */
 void settings_check_authorizer(struct settings *settings);
 
+/* settings_protection.c: refuse the settings that ask for a protection which would not be enforced.
+ * Needs valid listeners. */
+void settings_check_protection(struct settings *settings);
+
 /* settings_quorum.c: validate voters and bootstrap servers, and set `quorum`. Needs the
  * listeners. May block on name resolution. */
 void settings_check_quorum(struct settings *settings);

@@ -350,7 +350,8 @@ static void unsafe_settings(void **state)
     expect(false, "listeners=A://:1\nlistener.security.protocol.map=A:PLAINTEXT,A:TLS",
            "the security protocol of A");
     expect(false, "listeners=SSL://:1,C://:2\ncontroller.listener.names=C", "C is not in listener");
-    expect(true, "listener.name.plaintext.ssl.client.auth=required", "applies to no SSL");
+    expect(true, "listener.name.plaintext.ssl.client.auth=requested", "applies to no SSL");
+    expect(false, "listener.name.plaintext.ssl.client.auth=required", "its listener has no TLS");
     expect(true, "listener.name.plaintext.socket.request.max.bytes=9",
            "cannot be set per listener");
     expect(true, "listener.name.PLAINTEXT.max.connections=9", "matches no listener");
@@ -444,12 +445,14 @@ static void secrets_are_not_logged(void **state)
         char text[512];
         const char *name = defs[i].name;
         if (defs[i].type != CONFIG_PASSWORD) continue;
-        (void)snprintf(text, sizeof(text), "%s=hunter2\n%s=hunter2\nlistener.name.a.%s=hunter2",
-                       name, name, name);
+        (void)snprintf(
+            text, sizeof(text),
+            "%s=hunter2\n%s=hunter2\nlistener.name.a.%s=hunter2\ndohle.security.allow.unenforced=true",
+            name, name, name);
         expect(true, text, name);
     }
-    expect(true, "listener.name.a.plain.sasl.jaas.config=M p=\"hunter2\";",
-           "no listener of this node uses SASL");
+    expect(false, "listener.name.a.plain.sasl.jaas.config=M p=\"hunter2\";",
+           "its prefix matches no listener");
     expect(true, "vendor.token=hunter2", "vendor.token: unknown setting");
     expect(true, "ssl.key.password=\nhunter2", "s.properties:2: [hidden]");
     expect(true, "hunter2==\nmy.hunter2\nhunter2.a b\n\"a.hunter2\"=;\nuser_a=\"hunter2\";", ":5:");

@@ -178,10 +178,7 @@ static void check_metadata(struct migration *m)
     (void)tiered_topics_check(&m->node);
     ignored_configs_open(&m->node);
     ignored_configs_close(&m->node);
-    if (image_count(m->node.image, IMAGE_ACL) > 0 &&
-        settings_value(&m->settings, "authorizer.class.name").size == 0)
-        REPORT(m, WARN,
-               "the cluster has ACLs, but without authorizer.class.name this node enforces none");
+    (void)!listener_security_check_acls(&m->node);
     check_group_acls(m);
     check_replicas(m);
 }

@@ -6,9 +6,11 @@
 #include "cli/cli.h"
 
 /* With TLS, SASL or ACLs: removes the permissions of other users from all files that the process
- * creates, and warns if they can enter an existing metadata log. Call it before any thread starts.
- */
+ * creates. Call it before any thread starts. */
 void start_restrict_permissions(const struct settings *settings);
+
+/* On such a node, closes the log directories that were formatted earlier to other users. */
+void start_restrict_directories(const struct settings *settings, struct io *io);
 
 /* Under sudo, new files must still belong to the node's user: gives `dir`, its files and the lock
  * file to the owner of `log_dir`. */

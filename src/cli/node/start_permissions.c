@@ -31,15 +31,49 @@ static bool is_public(const char *directory)
 
 void start_restrict_permissions(const struct settings *settings)
 {
-    if (!is_secured(settings)) return;
-    umask(umask(S_IRWXO) | S_IRWXO);
+    if (is_secured(settings)) umask(umask(S_IRWXO) | S_IRWXO);
+}
 
-    const char *directory = settings->log_dirs[settings->metadata_dir];
+/* A link may lead to anyone's files, and so may an entry of another owner. */
+static bool restrict_entry(void *context, const char *name)
+{
+    int directory = *(const int *)context;
+    struct stat status;
+    if (fstatat(directory, name, &status, AT_SYMLINK_NOFOLLOW) == 0 && !S_ISLNK(status.st_mode) &&
+        status.st_uid == geteuid() && (status.st_mode & S_IRWXO) != 0)
+        (void)!fchmodat(directory, name, status.st_mode & 07770, AT_SYMLINK_NOFOLLOW);
+    return true;
+}
+
+/* The root of a volume often has another owner, so the entries are restricted too. A directory
+ * that is shared on purpose, such as /tmp, stays as it is. */
+static void restrict_directory(struct io *io, const char *path)
+{
+    struct stat status, parent;
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) return;
+    if (fstat(fd, &status) == 0 && (status.st_mode & S_IRWXO) != 0 &&
+        (status.st_mode & S_ISVTX) == 0 && fstatat(fd, "..", &parent, 0) == 0 &&
+        (parent.st_ino != status.st_ino || parent.st_dev != status.st_dev) &&
+        faccessat(fd, "meta.properties", F_OK, 0) == 0) {
+        (void)io_disk_list(io, path, restrict_entry, &fd);
+        (void)restrict_entry(&fd, ".");
+    }
+    close(fd);
+}
+
+void start_restrict_directories(const struct settings *settings, struct io *io)
+{
+    if (!is_secured(settings)) return;
+    for (uint32_t i = 0; i < MAX(settings->log_dir_count, settings->metadata_dir + 1); i++)
+        restrict_directory(io, settings->log_dirs[i]);
+
     char log[PATH_MAX + 32];
-    (void)snprintf(log, sizeof(log), "%s/__cluster_metadata-0", directory);
+    (void)snprintf(log, sizeof(log), "%s/__cluster_metadata-0",
+                   settings->log_dirs[settings->metadata_dir]);
     if (is_public(log))
         say(settings->say, SAY_WARN, SAY_IN_CONFIG,
-            "every local user can enter %s, which holds credentials; run `chmod o-rwx` on each log directory",
+            "every local user can enter %s, which holds credentials, and the node cannot change that; run `chmod o-rwx` on each log directory",
             log);
 }
 

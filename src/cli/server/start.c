@@ -22,6 +22,7 @@
 #include "broker/monitoring/explain_partition.h"
 #include "broker/monitoring/stats.h"
 #include "broker/node/ipv6_loopback.h"
+#include "broker/node/listener_security.h"
 #include "broker/provision/empty_voters.h"
 #include "broker/raft/raft.h"
 #include "broker/raft/subscriber.h"
@@ -238,6 +239,16 @@ static enum empty_voters_result await_voters(struct start *start, struct node_op
     return result;
 }
 
+/* A test server without logins takes the file of production for its topics, and has no users to
+ * tell apart. */
+static bool skips_declared_acls(const struct start *start)
+{
+    const struct settings *settings = &start->settings;
+    return start->declarations.required.acls.count > 0 && (settings->secured || !start->test.on) &&
+           settings_value(settings, "authorizer.class.name").size == 0 &&
+           !settings_switch(settings, UNENFORCED_ALLOWED);
+}
+
 /* Before anything is formatted, so that a mistake in a file changes nothing. A restarted node of a
  * test cluster does not bring back what the test has deleted. */
 static enum cli_exit read_declarations(struct start *start)
@@ -249,6 +260,13 @@ static enum cli_exit read_declarations(struct start *start)
             "--declare and --topic have no effect on a node without the broker role");
     if (start->settings.controller_only || start->cluster.formatted) return CLI_OK;
     enum cli_exit code = start_declarations_read(cli, &start->say, &start->declarations);
+    if (code == CLI_OK && skips_declared_acls(start))
+        return (enum cli_exit)cli_fail(
+            cli, CLI_USAGE,
+            "%s:%u: the declared ACLs would not be enforced; set " UNENFORCED_AUTHORIZER
+            " and super.users" UNENFORCED_HINT,
+            start->declarations.required.acls.items->place.source,
+            start->declarations.required.acls.items->place.line);
     if (code != CLI_OK || start->declarations.required.schemas.count == 0 ||
         settings_value(&start->settings, "dohle.registry.listener").size > 0)
         return code;
@@ -281,6 +299,7 @@ static enum cli_exit open_node(struct start *start)
     enum cli_exit code = start_options(start->cli, &start->settings, start->ios[0], &options);
     if (code == CLI_OK) code = read_initial_voters(start, options.node_id);
     if (code != CLI_OK) return code;
+    start_restrict_directories(&start->settings, start->ios[0]);
     if (start->cluster.count > 0) options.cluster_id = start->cluster.id;
     if (start->cluster.count > 0 && !start->cluster.formatted) options.format = &first_start;
     if (start->secure != NULL && !start->cluster.formatted) options.format = &start->secure->format;

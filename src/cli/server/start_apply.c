@@ -5,9 +5,11 @@
 
 #include "broker/broker.h"
 #include "broker/declared.h"
+#include "broker/node/listener_security.h"
 #include "broker/node/listening.h"
 #include "broker/node/node.h"
 #include "cli/server/start_client.h"
+#include "core/acl/acl.h"
 #include "declare/apply.h"
 #include "registry/server.h"
 #include "serde/registry.h"
@@ -292,9 +294,21 @@ static bool needs_more_test_nodes(const struct start_apply_options *options)
     return false;
 }
 
+/* Whether clients could do more if a declared ACL were missing, and not only less. */
+static bool needs_all_acls(const struct start_apply_options *options)
+{
+    const struct declaration *required = &options->declarations->required;
+    if (settings_switch(options->settings, UNENFORCED_ALLOWED)) return false;
+    for (uint32_t i = 0; i < required->acls.count; i++)
+        if (required->acls.items[i].permission == ACL_DENY) return true;
+    return required->acls.count > 0 &&
+           settings_switch(options->settings, "allow.everyone.if.no.acl.found");
+}
+
 /* A cluster in use needs its broker back, whatever has happened to the resources since they were
- * created. A problem with one kind does not keep the others from being created. */
-static void create_what_is_possible(struct start_apply *apply)
+ * created. A problem with one kind does not keep the others from being created. False:
+ * see `problem`. */
+static bool create_what_is_possible(struct start_apply *apply)
 {
     static const uint32_t groups[] = {
         1U << DECLARE_TOPICS | 1U << DECLARE_SCHEMAS | 1U << DECLARE_RECORDS, 1U << DECLARE_USERS,
@@ -302,12 +316,19 @@ static void create_what_is_possible(struct start_apply *apply)
     int64_t until_ms = clock_now_ms() + OPTIONAL_MS;
     for (size_t i = 0; i < ARRAY_SIZE(groups) && is_running(apply); i++) {
         apply->declare.skipped = ~groups[i];
-        if (!create(apply, &apply->options.declarations->required, until_ms) && is_running(apply))
-            say(apply->log, SAY_WARN, SAY_IN_START,
-                "starting although some declared resources may be missing, which `dohle apply` can add: %s",
-                apply->problem);
+        if (create(apply, &apply->options.declarations->required, until_ms) || !is_running(apply))
+            continue;
+        if (groups[i] == 1U << DECLARE_ACLS && needs_all_acls(&apply->options)) {
+            say(apply->log, SAY_ERROR, SAY_IN_START,
+                "a declared ACL that restricts access may be missing" UNENFORCED_HINT);
+            return false;
+        }
+        say(apply->log, SAY_WARN, SAY_IN_START,
+            "starting although some declared resources may be missing, which `dohle apply` can add: %s",
+            apply->problem);
     }
     apply->declare.skipped = 0;
+    return true;
 }
 
 static bool create_all(struct start_apply *apply)
@@ -320,9 +341,7 @@ static bool create_all(struct start_apply *apply)
     await(apply, 0, check_brokers, test ? until_ms : clock_now_ms() + BROKERS_WAIT_MS);
     if (test && needs_more_test_nodes(&apply->options)) until_ms = 0;
     if (!open_registry(apply)) return false;
-    if (in_use)
-        create_what_is_possible(apply);
-    else if (!create(apply, &all->required, until_ms))
+    if (in_use ? !create_what_is_possible(apply) : !create(apply, &all->required, until_ms))
         return false;
     until_ms = clock_now_ms() + OPTIONAL_MS;
     for (uint32_t i = 0; i < all->optional_count && is_running(apply); i++)

@@ -24,13 +24,14 @@ def secured_node(directory):
         "listeners": "PLAINTEXT://localhost:9092,SASL_PLAINTEXT://localhost:9093,SASL_SSL://localhost:9094",
         "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true",
         "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER", "listener.name.sasl_ssl.ssl.client.auth": "requested",
+        "dohle.security.allow.unenforced": "true",  # Some suites replace the listeners.
         **ca.issue("/CN=localhost").keystore(), **ca.truststore()}
     for prefix in ("listener.name.sasl_plaintext", "listener.name.sasl_ssl"):
         settings |= {
             f"{prefix}.plain.sasl.jaas.config": f'{MODULES}.plain.PlainLoginModule required user_admin="admin-secret" user_adminplain="admin-secret";',
             f"{prefix}.scram-sha-256.sasl.jaas.config": f"{MODULES}.scram.ScramLoginModule required;",
             f"{prefix}.scram-sha-512.sasl.jaas.config": f"{MODULES}.scram.ScramLoginModule required;",
-            f"{prefix}.oauthbearer.sasl.jaas.config": f"{MODULES}.oauthbearer.OAuthBearerLoginModule required;"}
+            f"{prefix}.oauthbearer.sasl.jaas.config": f'{MODULES}.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub="node";'}
     environment = {"SSL_client_auth": "requested", "SSL_password": PASSWORD, "SSL_ca_pem": ca.certificate, "SSL_all_cas_pem": ca.certificate, "SSL_ca_der": der(ca)}
     client = ca.issue("/CN=client", rsa=True)
     key, store = client.directory / "key.der", client.directory / "client.p12"

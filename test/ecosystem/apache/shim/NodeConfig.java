@@ -84,6 +84,8 @@ final class NodeConfig {
         }
         properties.put("dohle.http.listener", "127.0.0.1:" + node.httpPort);
         properties.put("dohle.console.enable", "false");
+        // The tests share their security settings between nodes and listeners that do not use them.
+        properties.put("dohle.security.allow.unenforced", "true");
         properties.put("dohle.shards", System.getProperty("shim.shards"));
         return properties;
     }
