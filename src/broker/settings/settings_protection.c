@@ -28,7 +28,6 @@ static enum requirement requirement_of(struct view name, struct view value)
         {"dohle.ssl.crl.location",               "",               NEEDS_TLS       },
         {"sasl.enabled.mechanisms",              "GSSAPI",         NEEDS_SASL      },
         {"sasl.jaas.config",                     "",               NEEDS_SASL      },
-        {"sasl.oauthbearer.jwks.endpoint.url",   "",               NEEDS_SASL      },
         {"connections.max.reauth.ms",            "0",              NEEDS_SASL      },
         {"dohle.oauthbearer.required.claims",    "",               NEEDS_SASL      },
         {"dohle.oauthbearer.refuse.local.users", "false",          NEEDS_SASL      },

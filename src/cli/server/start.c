@@ -239,16 +239,6 @@ static enum empty_voters_result await_voters(struct start *start, struct node_op
     return result;
 }
 
-/* A test server without logins takes the file of production for its topics, and has no users to
- * tell apart. */
-static bool skips_declared_acls(const struct start *start)
-{
-    const struct settings *settings = &start->settings;
-    return start->declarations.required.acls.count > 0 && (settings->secured || !start->test.on) &&
-           settings_value(settings, "authorizer.class.name").size == 0 &&
-           !settings_switch(settings, UNENFORCED_ALLOWED);
-}
-
 /* Before anything is formatted, so that a mistake in a file changes nothing. A restarted node of a
  * test cluster does not bring back what the test has deleted. */
 static enum cli_exit read_declarations(struct start *start)
@@ -260,19 +250,8 @@ static enum cli_exit read_declarations(struct start *start)
             "--declare and --topic have no effect on a node without the broker role");
     if (start->settings.controller_only || start->cluster.formatted) return CLI_OK;
     enum cli_exit code = start_declarations_read(cli, &start->say, &start->declarations);
-    if (code == CLI_OK && skips_declared_acls(start))
-        return (enum cli_exit)cli_fail(
-            cli, CLI_USAGE,
-            "%s:%u: the declared ACLs would not be enforced; set " UNENFORCED_AUTHORIZER
-            " and super.users" UNENFORCED_HINT,
-            start->declarations.required.acls.items->place.source,
-            start->declarations.required.acls.items->place.line);
-    if (code != CLI_OK || start->declarations.required.schemas.count == 0 ||
-        settings_value(&start->settings, "dohle.registry.listener").size > 0)
-        return code;
-    return (enum cli_exit)cli_fail(
-        cli, CLI_USAGE,
-        "the declared schemas need the schema registry; add --registry (in a test package, the option `registry`), or set dohle.registry.listener");
+    return code == CLI_OK ? start_declarations_check(cli, &start->declarations, &start->settings)
+                          : code;
 }
 
 static enum cli_exit prepare_apply(struct start *start)
@@ -666,6 +645,9 @@ static enum cli_exit run_server(struct start *start)
     if (code != CLI_OK) return code;
     code = read_mode(start);
     if (code == CLI_OK) code = collect_set(start);
+    /* Only the nodes get the secured listeners, and each checks its own settings. */
+    if (code == CLI_OK && start->cluster.count > 0 && start->secure != NULL)
+        code = add_set(start, UNENFORCED_ALLOWED "=true");
     if (code == CLI_OK && start->test.on && cli_has(cli, "data"))
         say(&start->say, SAY_WARN, SAY_IN_START,
             "--data is ignored: --test uses a temporary directory and removes it at exit; omit --test to keep the data");

@@ -4,6 +4,8 @@
 #include <strings.h>
 #include <sys/stat.h>
 
+#include "broker/node/listener_security.h"
+#include "broker/settings/settings.h"
 #include "core/config.h"
 #include "sys/file.h"
 #include "text/view_text.h"
@@ -106,6 +108,33 @@ enum cli_exit start_declarations_read(struct cli *cli,
     enum cli_exit code = read_required(cli, &out->required);
     if (code == CLI_OK) read_optional(cli, log, out);
     return code;
+}
+
+/* A test server without logins takes the file of production for its topics, and has no users to
+ * tell apart. */
+static bool must_refuse_acls(const struct cli *cli, const struct settings *settings)
+{
+    return (settings->secured || !cli_has(cli, "test")) &&
+           settings_value(settings, "authorizer.class.name").size == 0 &&
+           !settings_switch(settings, UNENFORCED_ALLOWED);
+}
+
+enum cli_exit start_declarations_check(struct cli *cli,
+                                       const struct start_declarations *declarations,
+                                       const struct settings *settings)
+{
+    const struct declaration *required = &declarations->required;
+    if (required->schemas.count > 0 &&
+        settings_value(settings, "dohle.registry.listener").size == 0)
+        return (enum cli_exit)cli_fail(
+            cli, CLI_USAGE,
+            "the declared schemas need the schema registry; add --registry (in a test package, the option `registry`), or set dohle.registry.listener");
+    if (required->acls.count == 0 || !must_refuse_acls(cli, settings)) return CLI_OK;
+    return (enum cli_exit)cli_fail(
+        cli, CLI_USAGE,
+        "%s:%u: the declared ACLs would not be enforced; set " UNENFORCED_AUTHORIZER
+        " and super.users" UNENFORCED_HINT,
+        required->acls.items->place.source, required->acls.items->place.line);
 }
 
 void start_declarations_free(struct start_declarations *declarations)

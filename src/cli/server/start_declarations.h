@@ -26,3 +26,10 @@ bool start_declarations_have_topic(const struct start_declarations *declarations
 MUST_USE enum cli_exit start_declarations_check_settings_file(struct cli *cli,
                                                               const struct say *log,
                                                               const char *path);
+
+struct settings;
+
+/* Refuses the declarations that a node with these settings cannot honour. */
+MUST_USE enum cli_exit start_declarations_check(struct cli *cli,
+                                                const struct start_declarations *declarations,
+                                                const struct settings *settings);

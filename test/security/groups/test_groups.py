@@ -160,7 +160,8 @@ def test_a_mistyped_claim_stops_the_start(claim, tmp_path):
     config = tmp_path / "server.properties"
     config.write_text("listeners=SASL_PLAINTEXT://127.0.0.1:0\ndohle.http.listener=127.0.0.1:0\n"
                       "sasl.enabled.mechanisms=SCRAM-SHA-512,OAUTHBEARER\nsasl.mechanism.inter.broker.protocol=SCRAM-SHA-512\n"
-                      f"listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config=OAuthBearerLoginModule required unsecuredLoginStringClaim_sub=node;\n{CLAIM}={claim}\n", encoding="utf-8")
+                      f"listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config=OAuthBearerLoginModule required unsecuredLoginStringClaim_sub=node;\n"
+                      f"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n{CLAIM}={claim}\n", encoding="utf-8")
     assert f"listener SASL_PLAINTEXT: {CLAIM} " in check_dohle("start", config, "--data", tmp_path / "data", status=1).stderr
 
 

@@ -127,8 +127,7 @@ def test_open_settings_work_with_a_warning(mock, heading, setting, value, more):
 def test_a_listener_for_applications_keeps_people_out_and_the_console_where_it_is():
     with console(hosted.Cognito, "Cognito") as (cluster, provider, client):
         node, port = cluster[1], free_port()
-        restart(node, {"listeners": f"APPS://127.0.0.1:{port},CLIENT://{node.address},CONTROLLER://{node.controller_address}",
-                       "listener.security.protocol.map": SECURED["listener.security.protocol.map"] + ",APPS:SASL_PLAINTEXT"})
+        restart(node, {"listeners": f"APPS://127.0.0.1:{port},CLIENT://{node.address},CONTROLLER://{node.controller_address}"})
         assert accepts(port, token_of(provider, sub="shop", aud=None, scope="kafka/write"))
         assert not accepts(port, token_of(provider, sub="aaaaaaaa", aud=None, scope="openid profile"))
         sign_on(client, provider)

@@ -28,6 +28,7 @@ def console(mock, heading, block=0, changes=None):
             mock(Key(cluster.directory / "key"), f"http://{cluster[1].http}/", urlsplit(settings[ISSUER]).path) as provider:
         cluster.settings |= {**provider.settings(), **settings, ISSUER: provider.issuer, KEYS: provider.url, **(changes or {}),
                              "sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER", "sasl.oauthbearer.clock.skew.seconds": 600}
+        cluster.settings["listener.security.protocol.map"] += ",APPS:SASL_PLAINTEXT"  # Cognito's settings have its prefix.
         yield cluster.start(), provider, Client(cluster[1].http)
 
 
