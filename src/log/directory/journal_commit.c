@@ -13,6 +13,9 @@
 #define LOOK_AGAIN_MIN_MS 5
 #define LOOK_AGAIN_MAX_MS 100
 
+/* Removals share one erasure, and a busy ring overwrites its entries by itself meanwhile. */
+#define ERASE_DELAY_MS 5000
+
 static struct journal_committer *committer_of(const struct log_directory *directory)
 {
     assert(directory->journal != NULL);
@@ -24,9 +27,11 @@ static struct disk_path path_of(const struct log_directory *directory)
     return journal_path(directory->path, JOURNAL_RING_INDEX);
 }
 
-static bool may_grow(const struct log_directory *directory)
+/* A clean shutdown removes the file, so it need not be erased. */
+static enum journal_upkeep upkeep_of(const struct log_directory *directory)
 {
-    return !directory->full && !directory->logs->stopping;
+    if (directory->logs->stopping) return JOURNAL_NO_UPKEEP;
+    return directory->full ? JOURNAL_MAY_ERASE : JOURNAL_MAY_GROW;
 }
 
 /* ---- the end of a commit --------------------------------------------------------------------- */
@@ -136,7 +141,7 @@ static int64_t commit_turn(struct journal_committer *committer, int64_t now_ms)
     if (progress->commit == JOURNAL_COMMIT_RUNNING)
         return look_again_ms(&committer->journal, now_ms);
     bool awaited = logs_other_shards(logs) > 0 && progress->awaited & journal_member_bit(member);
-    if (!awaited && !journal_commit_is_needed(progress, may_grow(directory))) return INT64_MAX;
+    if (!awaited && !journal_commit_is_needed(progress, upkeep_of(directory))) return INT64_MAX;
     if (now_ms < progress->retry_ms) {
         logs->retry = true; /* A shutdown does not wait for ever. */
         return progress->retry_ms;
@@ -149,11 +154,11 @@ static int64_t commit_turn(struct journal_committer *committer, int64_t now_ms)
         return until_ms;
     until_ms = pace_deadline_ms(&committer->pace) + shared; /* A shard may gather for that long. */
     committer->commit_bytes = progress->filling_bytes;
-    if (!journal_ring_start_commit(member, may_grow(directory), until_ms)) {
+    if (!journal_ring_start_commit(member, upkeep_of(directory), until_ms)) {
         if (progress->commit == JOURNAL_COMMIT_RUNNING)
             return look_again_ms(&committer->journal, now_ms);
-        return journal_commit_is_needed(progress, may_grow(directory)) ? MAX(until_ms, now_ms)
-                                                                       : INT64_MAX;
+        return journal_commit_is_needed(progress, upkeep_of(directory)) ? MAX(until_ms, now_ms)
+                                                                        : INT64_MAX;
     }
     committer->job = progress->durable < progress->head ? JOURNAL_JOB_ENTRIES : JOURNAL_JOB_HEADER;
     committer->op.done = submitted_done;
@@ -164,6 +169,22 @@ static int64_t commit_turn(struct journal_committer *committer, int64_t now_ms)
 }
 
 /* ---- the turn -------------------------------------------------------------------------------- */
+
+/* Records leave a log only after their entries are spent, but those can be anywhere in the ring. */
+static int64_t erasure_turn(struct journal_committer *committer, int64_t now_ms)
+{
+    struct journal_member *member = &committer->journal.member;
+    if (committer->directory->records_removed) {
+        committer->directory->records_removed = false;
+        if (committer->erase_end == 0) committer->erase_ms = now_ms + ERASE_DELAY_MS;
+        committer->erase_end = member->progress.header.start;
+    }
+    if (committer->erase_end == 0) return INT64_MAX;
+    if (now_ms < committer->erase_ms) return committer->erase_ms;
+    journal_ring_request_erasure(member, committer->erase_end);
+    committer->erase_end = 0;
+    return INT64_MAX;
+}
 
 int64_t log_journal_turn(struct log_directory *directory, int64_t now_ms)
 {
@@ -176,6 +197,7 @@ int64_t log_journal_turn(struct log_directory *directory, int64_t now_ms)
         return INT64_MAX;
     }
     int64_t next_ms = journal_checkpoint_turn(committer, now_ms);
+    next_ms = sooner_ms(next_ms, erasure_turn(committer, now_ms));
     next_ms = sooner_ms(next_ms, commit_turn(committer, now_ms));
     if (logs_other_shards(directory->logs) > 0) {
         int64_t started_ms = log_journal_started_ms(directory);
@@ -191,7 +213,7 @@ bool log_journal_needs_turn(const struct log_directory *directory)
     const struct journal_committer *committer = committer_of(directory);
     const struct journal_progress *progress = &committer->journal.member.progress;
     if (directory->error != 0) return progress->state != JOURNAL_RING_FAILED;
-    return progress->commits_ended != committer->commits_seen ||
+    return progress->commits_ended != committer->commits_seen || directory->records_removed ||
            journal_checkpoint_needs_turn(committer);
 }
 
@@ -203,7 +225,7 @@ bool log_journal_idle(const struct log_directory *directory)
     if (committer->op.in_flight || log_journal_needs_turn(directory)) return false;
     if (committer->journal.latest == 0 && logs_other_shards(directory->logs) > 0) return true;
     return progress->commit == JOURNAL_COMMIT_IDLE &&
-           !journal_commit_is_needed(progress, may_grow(directory)) &&
+           !journal_commit_is_needed(progress, upkeep_of(directory)) &&
            progress->checkpoint == JOURNAL_NO_CHECKPOINT &&
            progress->next_checkpoint == JOURNAL_NO_CHECKPOINT;
 }

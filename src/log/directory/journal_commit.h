@@ -25,6 +25,9 @@ struct journal_committer {
     uint32_t commit_bytes;  /* The payload of `op`, as far as this shard knew. */
     struct commit_pace pace;
 
+    uint64_t erase_end; /* The entries below it may hold removed records; 0: none waits. */
+    int64_t erase_ms;   /* Monotonic: when the shard asks the ring to erase them. */
+
     /* journal_checkpoint.c */
     uint64_t joined_end; /* The checkpoint_end of the last checkpoint that the shard has joined. */
     bool slice_running;
@@ -37,8 +40,8 @@ struct journal_committer {
 /* Act on the commits that have ended. Call it before the logs' events are delivered. */
 void log_journal_update(struct log_directory *directory);
 
-/* Start the commit and the checkpoint that are due. Call it before log_commit_turn(). Returns the
- * next deadline, in monotonic milliseconds. */
+/* Start the commit, checkpoint and erasure that are due. Call it before log_commit_turn(). Returns
+ * the next deadline, in monotonic milliseconds. */
 int64_t log_journal_turn(struct log_directory *directory, int64_t now_ms);
 
 /* Whether log_journal_turn() has more to do now, because something has asked for a checkpoint. */

@@ -77,7 +77,7 @@ static void attach(struct journal_creator *creator)
         close_witness(committer);
         return;
     }
-    journal->latest = journal->seal_position = committer->joined_end = 0;
+    journal->latest = journal->seal_position = committer->joined_end = committer->erase_end = 0;
     journal->acknowledged = journal->member.progress.durable;
     committer->commits_seen = journal->member.progress.commits_ended;
     directory->journal = journal;
@@ -272,7 +272,8 @@ void log_journal_drop_displaced(struct log_directory *directory, struct journal_
     struct logs *logs = directory->logs;
     if (member->progress.state != JOURNAL_RING_DISPLACED || directory->error != 0 ||
         directory->journal->latest != 0 || !log_journal_idle(directory) ||
-        journal_commit_is_needed(&member->progress, false) ||
+        journal_commit_is_needed(&member->progress,
+                                 logs->stopping ? JOURNAL_NO_UPKEEP : JOURNAL_MAY_ERASE) ||
         directory->commit->closed_op.in_flight || directory->background->closed_op.in_flight)
         return;
     if (logs_is_first_shard(logs) && !journal_ring_is_unused(member)) return;

@@ -19,7 +19,7 @@
  * 4096 + (P mod R) * 512 of the file. A sector of the ring is:
  *
  *      0    4  CRC-32C of bytes 4..511
- *      4    8  the position of the first sector of its commit; 0: never used
+ *      4    8  the position of the first sector of its commit; 0: unused or erased
  *     12    4  the payload size of its commit, in bytes
  *     16  496  the next part of that payload
  *

@@ -11,6 +11,12 @@
  */
 #define SUBMITTED_BYTES_MAX (256U * 1024U)
 
+/* A commit erases so much, because acknowledgements wait for it. If slow syncs make that last too
+ * long, it erases a part of the ring instead. */
+#define ERASE_SECTORS        (UINT64_C(256) * 1024 / JOURNAL_SECTOR_BYTES)
+#define ERASE_HURRY_AFTER_MS 5000
+#define ERASE_HURRIED_PARTS  16U
+
 #define FIRST_SHARD ((journal_shards)1)
 
 /* ---- the lock -------------------------------------------------------------------------------- */
@@ -30,6 +36,7 @@ static void unlock(struct journal_member *member)
 static void publish(struct journal_ring *ring)
 {
     const struct journal_progress *progress = &ring->progress;
+    assert(MAX(progress->erased, progress->erase_end) <= progress->header.start);
     assert(progress->header.start <= progress->flushed);
     assert(progress->flushed <= progress->checkpoint_end);
     assert(progress->checkpoint_end <= progress->head);
@@ -148,6 +155,7 @@ void journal_ring_open(struct journal_member *member,
         .durable = header->start,
         .checkpoint_end = header->start,
         .flushed = header->start,
+        .erased = header->start,
     };
     ring->file_sectors = header->ring_sectors;
     ring->large_end = 0;
@@ -255,6 +263,51 @@ void journal_ring_leave(struct journal_member *member)
     unlock_changed(member, 0);
 }
 
+/* ---- erasing --------------------------------------------------------------------------------- */
+
+static bool is_erasing(const struct journal_progress *progress)
+{
+    return progress->erased < progress->erase_end;
+}
+
+static void erase_below(struct journal_ring *ring, uint64_t end, int64_t now_ms)
+{
+    if (!is_erasing(&ring->progress)) ring->erasing_since_ms = now_ms;
+    ring->progress.erase_end = MAX(ring->progress.erase_end, end);
+}
+
+void journal_ring_request_erasure(struct journal_member *member, uint64_t end)
+{
+    (void)lock(member->ring);
+    erase_below(member->ring, end, io_now_ms(member->ring->shard_io[member->shard]));
+    unlock_changed(member, 0);
+}
+
+/* Choose the slice of the commit that starts now, once it has its entries. */
+static void take_erasure(struct journal_ring *ring, enum journal_upkeep upkeep, int64_t now_ms)
+{
+    const struct journal_progress *progress = &ring->progress;
+    struct journal_commit *commit = &ring->commit;
+    uint64_t size = progress->header.ring_sectors;
+    uint64_t overwritten = MAX(progress->head, size) - size; /* By this commit or earlier ones. */
+    uint64_t from = commit->erase_from = commit->erase_until = MAX(progress->erased, overwritten);
+    /* A full copy-on-write file system can refuse the slice, which must not keep back the rest. */
+    if (upkeep < JOURNAL_MAY_ERASE || progress->commit == JOURNAL_COMMIT_POSTPONED ||
+        from >= progress->erase_end)
+        return;
+    uint64_t sectors = ERASE_SECTORS;
+    if (now_ms - ring->erasing_since_ms >= ERASE_HURRY_AFTER_MS)
+        sectors = MAX(sectors, size / ERASE_HURRIED_PARTS / ERASE_SECTORS * ERASE_SECTORS);
+    commit->erase_until = MIN(from + MIN(sectors, size - from % size), progress->erase_end);
+}
+
+static int write_erasure(const struct journal_ring *ring, struct io *io)
+{
+    const struct journal_commit *commit = &ring->commit;
+    uint64_t at = commit->erase_from % ring->progress.header.ring_sectors;
+    return journal_write_empty(io, ring->file, at, at + commit->erase_until - commit->erase_from);
+}
+
 /* ---- starting a commit ----------------------------------------------------------------------- */
 
 static uint64_t free_sectors(const struct journal_progress *progress)
@@ -324,30 +377,31 @@ enum journal_add_result journal_ring_add(struct journal_member *member,
     return result;
 }
 
-static bool can_grow(const struct journal_progress *progress)
+static bool can_grow(const struct journal_progress *progress, enum journal_upkeep upkeep)
 {
-    return progress->header.ring_sectors < progress->full_sectors &&
+    return upkeep >= JOURNAL_MAY_GROW && progress->header.ring_sectors < progress->full_sectors &&
            progress->state == JOURNAL_RING_OPEN;
 }
 
-bool journal_commit_is_needed(const struct journal_progress *progress, bool may_grow)
+bool journal_commit_is_needed(const struct journal_progress *progress, enum journal_upkeep upkeep)
 {
     return progress->filling_bytes > 0 || progress->commit == JOURNAL_COMMIT_POSTPONED ||
            progress->flushed > progress->header.start ||
-           (may_grow && can_grow(progress) &&
+           (upkeep >= JOURNAL_MAY_ERASE && is_erasing(progress)) ||
+           (can_grow(progress, upkeep) &&
             progress->header.ring_sectors <
                 progress->head + MIN(progress->commit_sectors_max, JOURNAL_COMMIT_SECTORS_MAX));
 }
 
 /* To what size the commit that starts now extends the ring. */
-static uint64_t growth_target(const struct journal_ring *ring, bool may_grow)
+static uint64_t growth_target(const struct journal_ring *ring, enum journal_upkeep upkeep)
 {
     const struct journal_progress *progress = &ring->progress;
     uint64_t lead = journal_ring_lead_sectors(progress->full_sectors);
     uint64_t sectors = journal_commit_sectors(ring->commit.buffer.payload_bytes);
     /* New sectors are usable only two commits later, so large commits need more of them ahead. */
     uint64_t ahead = progress->header.large_commits ? MAX(lead, 4 * sectors) : lead;
-    if (!may_grow || !can_grow(progress) || ring->file_sectors >= progress->head + ahead)
+    if (!can_grow(progress, upkeep) || ring->file_sectors >= progress->head + ahead)
         return ring->file_sectors;
     uint64_t step = MAX(lead / 8, 2 * sectors);
     step = (step + JOURNAL_PAGE_SECTORS - 1) / JOURNAL_PAGE_SECTORS * JOURNAL_PAGE_SECTORS;
@@ -368,7 +422,9 @@ static void take_entries(struct journal_ring *ring)
     ring->progress.head += journal_commit_sectors(commit->buffer.payload_bytes);
 }
 
-bool journal_ring_start_commit(struct journal_member *member, bool may_grow, int64_t await_until_ms)
+bool journal_ring_start_commit(struct journal_member *member,
+                               enum journal_upkeep upkeep,
+                               int64_t await_until_ms)
 {
     struct journal_ring *ring = member->ring;
     struct journal_commit *commit = &ring->commit;
@@ -378,7 +434,7 @@ bool journal_ring_start_commit(struct journal_member *member, bool may_grow, int
     progress->awaited &= now_ms < await_until_ms ? ~journal_member_bit(member) : 0;
     if (progress->state == JOURNAL_RING_FAILED || progress->commit == JOURNAL_COMMIT_RUNNING ||
         progress->awaited != 0 || now_ms < progress->retry_ms ||
-        !journal_commit_is_needed(progress, may_grow)) {
+        !journal_commit_is_needed(progress, upkeep)) {
         unlock(member);
         return false;
     }
@@ -390,7 +446,8 @@ bool journal_ring_start_commit(struct journal_member *member, bool may_grow, int
     /* Until this commit is synced, the disk may have either header. */
     progress->commit_sectors_max =
         MIN(progress->commit_sectors_max, sectors_allowed(ring, &commit->header));
-    commit->file_sectors = growth_target(ring, may_grow);
+    commit->file_sectors = growth_target(ring, upkeep);
+    take_erasure(ring, upkeep, now_ms);
     commit->users = ring->users;
     commit->starter = member->shard;
     commit->checks_guard = now_ms - ring->guard_checked_ms >= GUARD_INTERVAL_MS;
@@ -423,7 +480,7 @@ static int write_commit(struct journal_ring *ring, struct io *io)
         error = journal_write_empty(io, ring->file, ring->file_sectors, commit->file_sectors);
     if (error == 0 && changes_header(ring))
         error = journal_write_header(io, ring->file, &commit->header);
-    return error;
+    return error < 0 ? error : write_erasure(ring, io);
 }
 
 /* An error proves nothing, and the next check follows soon. */
@@ -448,6 +505,7 @@ static journal_shards end_synced(struct journal_ring *ring)
         concerned |= ring->users;
     }
     progress->header = commit->header;
+    progress->erased = commit->erase_until;
     progress->commit_sectors_max = sectors_allowed(ring, &progress->header);
     progress->awaited = progress->released = commit->shards;
     ring->file_sectors = commit->file_sectors;
@@ -475,6 +533,9 @@ static int end_commit(struct journal_ring *ring, struct io *io, enum commit_step
         if (displaced && before == JOURNAL_RING_OPEN)
             result = (int)(progress->state = JOURNAL_RING_DISPLACED);
         concerned = end_synced(ring);
+        /* The file is kept as a stray, and no later request would reach it. */
+        if (progress->state == JOURNAL_RING_DISPLACED)
+            erase_below(ring, progress->header.start, now_us / 1000);
     } else if (step == STEP_WRITE && (disk_is_full(result) || io_is_shortage(result))) {
         progress->commit = JOURNAL_COMMIT_POSTPONED;
         progress->retry_ms = now_us / 1000 + RETRY_MS;
@@ -507,7 +568,9 @@ bool journal_ring_submit(struct journal_ring *ring, struct io *io, struct io_op 
     if (commit->users != UINT64_C(1) << commit->starter || commit->buffer.payload_bytes == 0 ||
         commit->buffer.payload_bytes > SUBMITTED_BYTES_MAX)
         return false;
-    if (changes_header(ring) || commit->file_sectors != ring->file_sectors) return false;
+    if (changes_header(ring) || commit->file_sectors != ring->file_sectors ||
+        commit->erase_from < commit->erase_until)
+        return false;
     commit->write.file = ring->file;
     return journal_prepare_commit(&commit->header, commit->position, &commit->buffer,
                                   &commit->write) &&

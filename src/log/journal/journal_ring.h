@@ -13,6 +13,10 @@
  * past those entries. Only when that is synced may the ring be overwritten there, and the segments
  * be changed.
  *
+ * Entries below that start are spent, but still hold their records. On request, the next commits
+ * *erase* them: each overwrites a slice with empty sectors. A replay reads neither, so a power
+ * failure may leave any mixture of the two.
+ *
  * When entries overflow a commit, that commit puts `large_commits` in the header, if the buffers
  * are large enough. The checkpoint that covers the last large commit takes it out again.
  *
@@ -49,12 +53,15 @@ enum journal_urgency {
     JOURNAL_HURRIED, /* Something waits for it. */
 };
 
+/* What a commit may write besides its entries and the header. Each includes those before it. */
+enum journal_upkeep { JOURNAL_NO_UPKEEP, JOURNAL_MAY_ERASE, JOURNAL_MAY_GROW };
+
 /* A set of shards: bit N is shard N. */
 typedef uint64_t journal_shards;
 _Static_assert(NET_SHARDS_MAX <= 64, "a bit for each shard");
 
 /* What the shards know of the ring. Each has a copy, which every call below brings up to date.
- * header.start <= flushed <= checkpoint_end <= head. */
+ * erase_end <= header.start <= flushed <= checkpoint_end <= head. */
 struct journal_progress {
     uint32_t version; /* Counts the changes, except those of `filling_bytes`. */
     enum journal_ring_state state;
@@ -80,6 +87,9 @@ struct journal_progress {
     uint64_t checkpoint_end;  /* The latest checkpoint covers the commits below this. */
     uint64_t flushed;         /* The segments are flushed for the commits below this. */
     journal_shards unflushed; /* The running checkpoint waits for them. */
+
+    uint64_t erased;    /* The file has no entry below this position. */
+    uint64_t erase_end; /* The entries below this position are to be erased. */
 };
 
 /* One shard's access to the ring. Only that shard's thread uses it. */
@@ -95,9 +105,10 @@ struct journal_commit {
     struct journal_buffer buffer; /* May be empty. */
     uint64_t position;
     struct journal_header header;
-    uint64_t file_sectors; /* It extends the ring in the file to this size. */
-    journal_shards shards; /* Those with entries in it. */
-    journal_shards users;  /* Those with entries anywhere in the journal, when it started. */
+    uint64_t file_sectors;            /* It extends the ring in the file to this size. */
+    uint64_t erase_from, erase_until; /* It erases these positions, which do not wrap. */
+    journal_shards shards;            /* Those with entries in it. */
+    journal_shards users; /* Those with entries anywhere in the journal, when it started. */
     uint32_t starter;
     bool checks_guard;
     struct io_durable_write write; /* If it runs without a job. */
@@ -119,6 +130,7 @@ struct journal_ring {
     uint64_t file_sectors; /* How much of the ring is synced in the file. */
     uint64_t large_end;    /* No commit from this position on has needed to be large. */
     int64_t guard_checked_ms;
+    int64_t erasing_since_ms;
     journal_shards attached;       /* They may add entries. */
     journal_shards users;          /* They have segments with entries. */
     journal_shards filling_shards; /* They have entries in the next commit. */
@@ -206,12 +218,12 @@ MUST_USE enum journal_add_result journal_ring_add(struct journal_member *member,
                                                   const struct iovec *pieces);
 
 /* Whether there are entries, a header or empty sectors to write. */
-bool journal_commit_is_needed(const struct journal_progress *progress, bool may_grow);
+bool journal_commit_is_needed(const struct journal_progress *progress, enum journal_upkeep upkeep);
 
 /* The shard is ready for the next commit. True: it must run it with the calls below. False:
  * none is needed, one runs, or it is before `await_until_ms` and another shard is awaited. */
 MUST_USE bool journal_ring_start_commit(struct journal_member *member,
-                                        bool may_grow,
+                                        enum journal_upkeep upkeep,
                                         int64_t await_until_ms);
 
 /* Start the commit with io_write_durable(). False: it needs journal_ring_commit() in a job, as it
@@ -235,6 +247,9 @@ void journal_ring_hurry(struct journal_member *member);
 
 /* The shard has flushed its segments for the running checkpoint. */
 void journal_ring_flushed(struct journal_member *member);
+
+/* Have the next commits erase the entries below `end`, which is at most header.start. */
+void journal_ring_request_erasure(struct journal_member *member, uint64_t end);
 
 /* All entries of the shard are below header.start. */
 void journal_ring_leave(struct journal_member *member);

@@ -139,6 +139,7 @@ void log_truncation_done(struct log *log, int result)
     if (task == NULL) return;
     if (task->barrier != 0) log->truncation.recovery_cap = INT64_MAX; /* It never started. */
     log->logs->changed.start_offsets = true; /* It was lowered, even after a failure. */
+    log->directory->records_removed = true;
     log_notify(log, LOG_EVENT_READY);
     task->result = result == LOG_OK ? task->error : result;
     task->done(task);

@@ -23,6 +23,7 @@ static bool removal_add(struct log_directory *directory,
                         const struct removal *fields)
 {
     size_t size = strlen(path) + 1;
+    directory->records_removed |= !fields->is_file;
     struct removal *removal = mem_get(directory->logs->mem, sizeof(*removal) + size);
     if (removal == NULL) return false;
     *removal = *fields;

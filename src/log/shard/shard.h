@@ -75,6 +75,7 @@ struct log_directory {
     struct journal_creator *journal_creator; /* Not NULL while it may get a journal. */
     struct log_journal *journal;             /* NULL: it has none. */
     uint64_t journal_bytes;                  /* On the first shard: the size of its file. */
+    bool records_removed; /* Records have left a log, so the journal must erase its copies. */
 
     /* On the first shard: counts the calls of log_set_aside_changed() on all shards. */
     _Atomic uint32_t set_aside_changes;

@@ -14,13 +14,14 @@ struct bench {
     struct sim_node *node;
     struct rig *rig;
     struct logs_moves moves;
-    struct log *log;     /* Partition 0, with rig->config. */
-    uint32_t assigned;   /* Its log directory. */
-    bool follower;       /* Batches are appended as a follower's. */
-    bool no_timestamps;  /* Records have none. */
-    int64_t interval_ms; /* log.retention.check.interval.ms, from the next start. */
-    int64_t initial_ms;  /* log.initial.task.delay.ms, likewise. */
-    uint64_t iterations; /* Of the event loop. */
+    struct log *log;        /* Partition 0, with rig->config. */
+    uint32_t assigned;      /* Its log directory. */
+    bool follower;          /* Batches are appended as a follower's. */
+    bool no_timestamps;     /* Records have none. */
+    int64_t interval_ms;    /* log.retention.check.interval.ms, from the next start. */
+    int64_t initial_ms;     /* log.initial.task.delay.ms, likewise. */
+    uint32_t journal_bytes; /* Likewise; 0: no journal. */
+    uint64_t iterations;    /* Of the event loop. */
 };
 
 static inline void bench_run(struct bench *bench, int64_t duration_ms)
@@ -70,6 +71,7 @@ static inline void bench_start(struct bench *bench)
                                    .node_id = 1,
                                    .config = LOG_CONFIG_DEFAULT,
                                    .unsynced_max_bytes = 4U << 20,
+                                   .journal_bytes = bench->journal_bytes,
                                    .cleaner_backoff_ms = BACKOFF_MS,
                                    .retention_interval_ms = bench->interval_ms,
                                    .initial_delay_ms = bench->initial_ms,
