@@ -237,6 +237,45 @@ static void segments_roll_by_time(void **state)
     }
 }
 
+static void an_idle_log_is_compacted_by_the_maximum_lag(void **state)
+{
+    for (int i = 0; i < 2 * EVENTS; i++) {
+        enum event event = i % EVENTS;
+        struct bench bench;
+        open_for(&bench, event, NEVER_MS);
+        bench.no_timestamps = i >= EVENTS;
+        configure(&bench, &(struct settings){.compact = true, .max_lag_ms = DEADLINE_MS});
+        int64_t start_ms = io_wall_ms(bench.rig->io);
+        bench_key(&bench, bench.log, 1);
+        bench_key(&bench, bench.log, 1);
+        run_until(&bench, start_ms, EVENT_MS);
+        bench_event(&bench, event);
+        run_until(&bench, start_ms, DEADLINE_MS - 100);
+        expect("an idle log", event, "before", bench_records(&bench, bench.log), 2);
+        /* These give the file a new modification time. */
+        run_until(&bench, start_ms, DEADLINE_MS + SLACK_MS + (event >= MOVE ? EVENT_MS : 0));
+        expect("an idle log", event, "after", bench_records(&bench, bench.log), 1);
+        bench_run(&bench, 3 * DEADLINE_MS);
+        assert_int_equal(log_segments(bench.log), 2);
+        assert_int_equal(bench.rig->logs->cleaner->passes, 1);
+        bench_close(&bench);
+    }
+}
+
+static void old_timestamps_do_not_keep_the_cleaner_busy(void **state)
+{
+    struct bench bench;
+    bench_open(&bench, NEVER_MS);
+    configure(&bench, &(struct settings){.compact = true, .max_lag_ms = DEADLINE_MS});
+    for (int second = 0; second < 150; second++) {
+        struct buf *buf = rig_batch(bench.rig, &(struct rig_batch){.count = 1, .timestamp_ms = 5});
+        bench_replicate(&bench, bench.log, buf, second);
+        bench_run(&bench, 1000);
+    }
+    assert_int_equal(bench.rig->logs->cleaner->passes, 2);
+    bench_close(&bench);
+}
+
 static void files_stay_for_the_delete_delay(void **state)
 {
     for (int i = 0; i < 4; i++) {
@@ -383,6 +422,8 @@ int main(void)
         cmocka_unit_test(tombstones_outlast_their_values),
         cmocka_unit_test(legacy_tombstones_get_a_horizon),
         cmocka_unit_test(segments_roll_by_time),
+        cmocka_unit_test(an_idle_log_is_compacted_by_the_maximum_lag),
+        cmocka_unit_test(old_timestamps_do_not_keep_the_cleaner_busy),
         cmocka_unit_test(files_stay_for_the_delete_delay),
         cmocka_unit_test(the_longest_intervals_mean_never),
         cmocka_unit_test(the_first_retention_check_comes_early),

@@ -4,10 +4,15 @@
 #include "log/compaction/cleaner.h"
 #include "log/log_damage.h"
 #include "log/partition/jobs.h"
+#include "log/partition/segment_list.h"
 #include "log/partition/time_query.h"
 #include "log/retention/retention.h"
 
 #define RETRY_DOUBLINGS_MAX 8U
+
+/* Records with old timestamps are overdue at once, and must not cause one pass after the other. So
+ * the cleaner rolls a segment only once it has this age, unless the lag is shorter. */
+#define ROLL_AGE_MS INT64_C(600000)
 
 /* Whether the segment is sealed, below the last stable offset, and old enough. */
 static bool clean_segment_allowed(const struct log *log, uint32_t i, int64_t wall_ms)
@@ -32,6 +37,20 @@ static bool clean_overdue(const struct log *log, int64_t dirty_from, int64_t wal
         if (wall_ms - first_ms > lag_ms) return true;
     }
     return false;
+}
+
+/* Without an append, nothing else closes the active segment. A later sweep compacts it. */
+static void clean_roll_if_overdue(struct log *log, int64_t wall_ms)
+{
+    const struct segment *active = log_active(log);
+    int64_t lag_ms = log->config.max_compaction_lag_ms;
+    int64_t first_ms = active->first_timestamp_ms;
+    if (first_ms < 0) first_ms = active->created_wall_ms;
+    if (active->size_bytes == 0 || wall_ms - first_ms <= lag_ms ||
+        wall_ms - active->created_wall_ms <= MIN(lag_ms, ROLL_AGE_MS))
+        return;
+    (void)log_roll(log);
+    rounds_cancel_pass(&log->logs->cleaner->round);
 }
 
 static struct clean_range clean_range_of(const struct log *log, int64_t wall_ms)
@@ -107,6 +126,7 @@ static void clean_consider(void *context, struct map_node *node)
     struct log *log = container_of(node, struct log, node);
     if (!clean_retain(log) || !clean_eligible(log)) return;
     if (io_now_ms(logs->io) < log->cleaner.retry_ms) return;
+    clean_roll_if_overdue(log, expiry_clock_log_ms(log));
     struct clean_range range = clean_range_of(log, expiry_clock_log_ms(log));
     if (!clean_is_due(log, &range)) return;
     log->cleaner.waits++;
