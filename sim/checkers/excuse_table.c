@@ -121,9 +121,11 @@ const struct excuse_row excuse_table[EXCUSES] = {
         .effect = "A lookup by timestamp can find no offset if a deleted record matches it, as "
                   "in Kafka."},
     [EXCUSE_LOG_START_FALLS] = {
-        "log-start-falls", EXCUSE_RELAXED, EXCUSE_IN_SINGLE, 21,
-        .reason = "After a restart, a log may start at a lower offset than before.",
-        .effect = "Records that DeleteRecords has just deleted can reappear after a crash."},
+        "log-start-falls", EXCUSE_RELAXED, EXCUSE_IN_SINGLE, EXCUSE_RARE,
+        .reason = "After a restart, a log may start at a lower offset than a client has seen, but "
+                  "not below one that DeleteRecords has returned.",
+        .effect = "A crash can undo a DeleteRecords that was not acknowledged yet, even if a "
+                  "consumer has seen its effect."},
     [EXCUSE_FAILING_NODE_RESPONSE] = {
         "failing-node-response", EXCUSE_RELAXED, EXCUSE_IN_CLUSTER, EXCUSE_RARE,
         .reason = "During a disk or memory fault, any retriable error and outdated metadata are "

@@ -181,11 +181,21 @@ void history_log_start(struct history *history, uint32_t log, int64_t offset, ui
                           log, (long long)offset, (long long)history->logs[log].deletable);
     if (restarts != history->restarts) return;
     if (history->logs[log].start_restarts != restarts) {
-        if (offset < history->logs[log].start) history_excuse(history, EXCUSE_LOG_START_FALLS);
+        if (offset < history->logs[log].deleted)
+            history_violation(history, "I20: log %u begins at %lld, but %lld was acknowledged", log,
+                              (long long)offset, (long long)history->logs[log].deleted);
+        else if (offset < history->logs[log].start)
+            history_excuse(history, EXCUSE_LOG_START_FALLS);
         history->logs[log].start = 0;
     }
     history->logs[log].start_restarts = restarts;
     history->logs[log].start = MAX(history->logs[log].start, offset);
+}
+
+void history_deleted(struct history *history, uint32_t log, int64_t offset, uint32_t restarts)
+{
+    if (restarts == history->restarts)
+        history->logs[log].deleted = MAX(history->logs[log].deleted, offset);
 }
 
 void history_producer_id(struct history *history, int64_t id)

@@ -43,6 +43,7 @@ struct history_log {
     int64_t high_watermark; /* The largest that anybody was told. */
     int64_t start;          /* The same of the log's start, since the node was started last: */
     uint32_t start_restarts;
+    int64_t deleted;      /* The largest start that a DeleteRecords has acknowledged. */
     int32_t leader_epoch; /* The largest that anybody was told. */
     int64_t deletable;    /* Below it records may be gone: somebody asked for it. */
 };
@@ -146,6 +147,9 @@ void history_delete_asked(struct history *history, uint32_t log, int64_t offset)
 /* A client was told where the log begins; it had asked after so many `restarts`. What a node said
  * that has crashed since may come late, and need not hold any more. */
 void history_log_start(struct history *history, uint32_t log, int64_t offset, uint32_t restarts);
+
+/* DeleteRecords on a single node has returned this start, so no crash may lower it (I20). */
+void history_deleted(struct history *history, uint32_t log, int64_t offset, uint32_t restarts);
 
 void history_producer_id(struct history *history, int64_t id);
 

@@ -94,6 +94,10 @@ static void i16_to_i20_ids_topics_and_starts(void **state)
     history_delete_asked(history, 0, 7);
     history_log_start(history, 0, 8, 0);
     breaks(history, "I20: log 0 begins at 8");
+    history_delete_asked(history, 0, 7);
+    history_deleted(history, 0, 5, 0);
+    history_log_start(history, 0, 4, ++history->restarts);
+    breaks(history, "I20: log 0 begins at 4, but 5 was acknowledged");
     test_free(history);
 }
 

@@ -201,7 +201,7 @@ static void judge(struct history *history, const struct places_one *one)
 void places_ask(struct history *history, struct places_one *one)
 {
     const struct history_log *log = &history->logs[one->log];
-    one->start_low = log->start_restarts == history->restarts ? log->start : 0;
+    one->start_low = log->start_restarts == history->restarts ? log->start : log->deleted;
     one->high_low = log->high_watermark;
     one->epoch_low = log->leader_epoch;
     one->restarts = history->restarts;

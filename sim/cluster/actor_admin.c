@@ -261,6 +261,8 @@ static void on_delete_records(struct admin *admin, const struct delete_records_r
         return;
     if (!actor_succeeded(&admin->actor, result->error_code)) return;
     history_log_start(&world->history, admin->log, result->low_watermark, admin->restarts);
+    if (world_is_single(world))
+        history_deleted(&world->history, admin->log, result->low_watermark, admin->restarts);
     world->counts[COUNT_RECORD_DELETIONS]++;
 }
 

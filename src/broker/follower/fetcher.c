@@ -18,6 +18,7 @@
 #include "gen/tags/fetch_ahead.h"
 #include "gen/tags/fetch_unsent.h"
 #include "log/directory/activity.h"
+#include "log/log_stored_start.h"
 
 #define FETCH_VERSION_MIN           13 /* Topic ids. */
 #define FETCH_VERSION_MAX           17
@@ -176,7 +177,7 @@ static void add_partition(struct fetch_request *request,
     part->fetch_offset = follower->fetch_offset - unstored;
     if (unstored > 0) part->tags = fetch_ahead_encode(scratch, unstored);
     part->last_fetched_epoch = log_epoch_at(replica->log, end - 1);
-    part->log_start_offset = log_start(replica->log);
+    part->log_start_offset = log_stored_start(replica->log); /* DeleteRecords waits for it. */
     part->partition_max_bytes = follower_max_bytes(follower);
     if (request->topics.count == 0 ||
         !uuid_equal(topics[request->topics.count - 1].topic_id, replica->topic_id))
@@ -185,12 +186,20 @@ static void add_partition(struct fetch_request *request,
     topics[request->topics.count - 1].partitions.count++;
 }
 
-/* A Kafka leader that does not know a topic yet sends that error only when the poll ends. */
-static bool adds_new_partition(const struct fetcher *fetcher)
+static bool is_storing_start(const struct follower *follower)
+{
+    const struct log *log = follower->wait.replica->log;
+    return follower->state == FOLLOWER_READY && log_stored_start(log) < log_start(log);
+}
+
+/* A Kafka leader that does not know a topic yet sends that error only when the poll ends. A log
+ * start offset that is being stored must be reported soon. */
+static bool needs_short_poll(const struct fetcher *fetcher)
 {
     list_foreach (link, &fetcher->changed) {
         const struct follower *follower = container_of(link, struct follower, changed);
         if (!follower->in_session && follower->lag < 0) return true;
+        if (is_storing_start(follower)) return true;
     }
     return false;
 }
@@ -199,7 +208,7 @@ static int32_t max_wait_ms(const struct fetcher *fetcher)
 {
     if (!list_empty(&fetcher->syncing)) return 0; /* The next request reports their sync. */
     int64_t wait_ms = MAX(fetcher->retry_ms - io_now_ms(fetcher->node->io), 0);
-    if (net_call_pending(fetcher->spare_call) || adds_new_partition(fetcher))
+    if (net_call_pending(fetcher->spare_call) || needs_short_poll(fetcher))
         wait_ms = MIN(wait_ms, SHORT_POLL_MS);
     return (int32_t)MIN(wait_ms, fetcher->all->wait_ms);
 }
@@ -266,9 +275,10 @@ static const void *build_fetch(struct net_call *call, int16_t version, struct ar
     request->session_epoch = fetcher->session_epoch;
     request->topics.items = topics;
     request->forgotten_topics_data.items = forgotten;
-    for (struct list *link; (link = list_pop(&fetcher->changed)) != NULL;) {
+    list_foreach (link, &fetcher->changed) {
         struct follower *follower = container_of(link, struct follower, changed);
         struct replica *replica = follower->wait.replica;
+        if (!is_storing_start(follower)) list_remove(link);
         follower->in_session =
             follower->state == FOLLOWER_READY ||
             (follower->state == FOLLOWER_SYNCING && !list_empty(&follower->queue));

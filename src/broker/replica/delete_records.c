@@ -1,4 +1,6 @@
-/* delete_records.c - DeleteRecords: raise the log start offset, at most to the high watermark. */
+/* delete_records.c - DeleteRecords: raise the log start offset, at most to the high watermark.
+ *
+ * The response waits until the leader and its live followers have synced the new offset. */
 #include "broker/broker.h"
 #include "broker/replica/replica.h"
 #include "broker/replica/replica_request.h"
@@ -6,6 +8,7 @@
 #include "gen/delete_records_request.h"
 #include "gen/delete_records_response.h"
 #include "log/log_missing_head.h"
+#include "log/log_stored_start.h"
 
 struct deleted {
     struct replica_item base;
@@ -102,8 +105,8 @@ static enum replica_step deleted_step(struct replica_item *base)
     if (result != LOG_OK) return replica_item_fail(base, replica_error(result));
     struct replica *replica = base->wait.replica;
     replica_wake_early(replica); /* The next fetch of a session must get the new start. */
-    item->out->low_watermark =
-        partition_low_watermark(replica->state, replica->node->image, log_known_start(log));
+    item->out->low_watermark = partition_low_watermark(
+        replica->state, replica->node->image, MIN(log_known_start(log), log_stored_start(log)));
     return item->out->low_watermark >= item->offset ? REPLICA_STEP_DONE : REPLICA_STEP_WAIT;
 }
 

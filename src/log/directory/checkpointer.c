@@ -8,6 +8,7 @@
 #include "log/directory/shards.h"
 #include "log/partition/checkpoint_offsets.h"
 #include "log/partition/failure.h"
+#include "log/partition/stored_start.h"
 
 #define RETRY_MS     250
 #define RESEND_MS    1000
@@ -28,6 +29,7 @@ static struct rounds *rounds_of(const struct log_directory *directory)
 
 void log_checkpoint_init(struct log_directory *directory)
 {
+    list_init(&directory->checkpoints.unstored_starts);
     for (uint32_t kind = 0; kind < CHECKPOINT_KINDS; kind++)
         directory->checkpointer->files[kind] =
             (struct checkpointer_file){.directory = directory, .kind = (enum checkpoint_kind)kind};
@@ -232,9 +234,8 @@ static int64_t file_turn(struct checkpointer_file *file, int64_t now_ms)
 
 uint64_t log_checkpoint_cleaner_barrier(struct log_directory *directory)
 {
-    directory->checkpoints.due[CHECKPOINT_OF_CLEANER] = true;
-    directory->checkpointer->cleaner_barrier = log_checkpoint_barrier(directory);
-    return directory->checkpointer->cleaner_barrier;
+    (void)log_checkpoint_barrier(directory);
+    return log_checkpoint_file_barrier(directory, CHECKPOINT_OF_CLEANER);
 }
 
 /* Note which barriers have passed. Another shard's write does not wake this one, so it polls. */
@@ -247,12 +248,10 @@ static int64_t barrier_turn(struct log_directory *directory, int64_t now_ms)
     for (uint32_t kind = 0; kind < CHECKPOINT_KINDS; kind++) {
         struct checkpointer_file *file = &directory->checkpointer->files[kind];
         uint64_t durable = file_durable(file);
-        if (kind == CHECKPOINT_OF_CLEANER) {
-            if (durable >= directory->checkpointer->cleaner_barrier) continue;
-            durable = MAX(durable, requests->passed); /* Earlier barriers have passed without it. */
-        }
-        passed = MIN(passed, durable);
-        if (polls && !file->busy && durable < requests->barrier && now_ms >= file->resend_ms)
+        if (durable >= requests->included[kind]) continue;
+        /* Earlier barriers may have passed without this file. */
+        passed = MIN(passed, MAX(durable, requests->passed));
+        if (polls && !file->busy && now_ms >= file->resend_ms)
             file->directory->checkpoints.due[file->kind] = true;
     }
     assert(passed >= requests->passed);
@@ -269,6 +268,7 @@ __attribute__((noinline)) static int64_t busy_turn(struct log_directory *directo
         return INT64_MAX;
     }
     int64_t next_ms = barrier_turn(directory, now_ms);
+    log_starts_turn(directory);
     for (uint32_t kind = 0; kind < CHECKPOINT_KINDS; kind++) {
         struct checkpointer_file *file = &directory->checkpointer->files[kind];
         if (directory->checkpoints.due[kind] || file->sweep.active)
@@ -281,7 +281,8 @@ __attribute__((noinline)) static int64_t busy_turn(struct log_directory *directo
 int64_t log_checkpoint_turn(struct log_directory *directory, int64_t now_ms)
 {
     const struct checkpoint_requests *requests = &directory->checkpoints;
-    bool busy = directory->error != 0 || requests->passed != requests->barrier;
+    bool busy = directory->error != 0 || requests->passed != requests->barrier ||
+                !list_empty(&requests->unstored_starts);
 #pragma GCC unroll 8
     for (uint32_t kind = 0; kind < CHECKPOINT_KINDS; kind++)
         busy |= requests->due[kind] | directory->checkpointer->files[kind].sweep.active;

@@ -33,7 +33,6 @@ struct checkpointer_file {
 
 struct checkpointer {
     struct checkpointer_file files[CHECKPOINT_KINDS];
-    uint64_t cleaner_barrier; /* The latest barrier that includes the cleaner checkpoint. */
 };
 
 void log_checkpoint_init(struct log_directory *directory);

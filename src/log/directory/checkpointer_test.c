@@ -3,6 +3,7 @@
 #include "log/directory/checkpointer.h"
 #include "log/format/creation_marker.h"
 #include "log/format/disk_tree.h"
+#include "log/log_stored_start.h"
 #include "log/partition/partition_dir.h"
 #include "test/storage/rig/script.h"
 
@@ -303,6 +304,41 @@ static void many_partitions_are_handled_in_slices(void **state)
     assert_in_range(logs->in_flight, 1, 100);
 }
 
+static void stored_start_waits_for_the_first_shard(void **state)
+{
+    struct fixture *f = *state;
+    struct log *log = filled_log(f);
+    f->paused = true;
+    assert_int_equal(log_delete_records(log, 6), LOG_OK);
+    run_ms(f, 3000);
+    assert_int_equal(log_start(log), 6);
+    assert_int_equal(log_stored_start(log), 4);
+    f->paused = false;
+    run_ms(f, 100);
+    assert_int_equal(log_stored_start(log), 6);
+}
+
+/* The start rises in every iteration, so no write has the latest. */
+static void stored_start_survives_a_power_cut(void **state)
+{
+    struct fixture *f = *state;
+    struct log *log = filled_log(f);
+    for (int rises = 1; rises <= 4; rises++) {
+        int64_t stored = log_stored_start(log);
+        rig_append(f->rig, log, &(struct rig_batch){.count = 1000, .timestamp_ms = 1000});
+        run_ms(f, 500);
+        log_set_high_watermark(log, log_end_assigned(log));
+        for (int seen = 0; seen < rises; stored = log_stored_start(log)) {
+            assert_int_equal(log_delete_records(log, log_start(log) + 1), LOG_OK);
+            run_ms(f, 1);
+            seen += log_stored_start(log) > stored;
+        }
+        power_cut(f);
+        log = replica_log(f);
+        assert_true(log_start(log) >= stored);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -313,6 +349,8 @@ int main(void)
         TEST(recreated_topic_does_not_inherit_offsets),
         TEST(removed_directory_is_noticed_from_its_first_record),
         TEST(lost_lines_are_sent_again),
+        TEST(stored_start_waits_for_the_first_shard),
+        TEST(stored_start_survives_a_power_cut),
         TEST(deleted_records_stay_deleted_after_a_move),
         TEST(topic_is_recreated_at_every_step_of_a_move),
         TEST(retention_waits_for_the_topic_config),

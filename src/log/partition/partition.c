@@ -45,11 +45,13 @@ void log_init(struct log *log, struct log_directory *directory)
     log->state = LOG_CLOSED;
     log->checkpoint.start = log->checkpoint.cleaner = log->scrub.offset = -1;
     log->truncation.recovery_cap = INT64_MAX;
-    struct list *const lists[] = {
-        &log->writes,     &log->ready,           &log->names,          &log->read_queue,
-        &log->queries,    &log->watches,         &log->notifying,      &log->works,
-        &log->recovering, &log->truncation.link, &log->retention.link, &log->retention.expiring,
-        &log->scrub.link};
+    struct list *const lists[] = {&log->writes,         &log->ready,
+                                  &log->names,          &log->read_queue,
+                                  &log->queries,        &log->watches,
+                                  &log->notifying,      &log->works,
+                                  &log->recovering,     &log->truncation.link,
+                                  &log->retention.link, &log->retention.expiring,
+                                  &log->scrub.link,     &log->unstored_start.link};
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
         list_init(lists[i]);
     log_update_begin_load(log, 0);
@@ -86,10 +88,11 @@ void log_destroy(struct log *log)
 {
     log_writes_drop(log);
     assert(list_empty(&log->writes));
-    struct list *const links[] = {
-        &log->ready,      &log->names,           &log->read_queue,     &log->notifying,
-        &log->recovering, &log->truncation.link, &log->retention.link, &log->retention.expiring,
-        &log->scrub.link};
+    struct list *const links[] = {&log->ready,          &log->names,
+                                  &log->read_queue,     &log->notifying,
+                                  &log->recovering,     &log->truncation.link,
+                                  &log->retention.link, &log->retention.expiring,
+                                  &log->scrub.link,     &log->unstored_start.link};
     for (size_t i = 0; i < ARRAY_SIZE(links); i++)
         list_remove(links[i]);
     while (list_pop(&log->watches) != NULL)

@@ -123,6 +123,13 @@ struct log {
         int64_t cleaner; /* The first dirty offset, also while it is loaded; -1: none. */
     } checkpoint;
 
+    /* While `start` is above the one in its checkpoint file (stored_start.c). */
+    struct {
+        struct list link;
+        int64_t stored;  /* A restart finds at least this log start offset, */
+        int64_t storing; /* and this one once the directory's barrier has passed. */
+    } unstored_start;
+
     /* Segments (segment_list.c). */
     struct segment **segments;
     uint32_t segment_count;

@@ -9,6 +9,7 @@
 #include "log/partition/loss/unaccepted.h"
 #include "log/partition/replay.h"
 #include "log/partition/segment_list.h"
+#include "log/partition/stored_start.h"
 
 static void check_offsets(const struct log *log)
 {
@@ -190,6 +191,7 @@ void log_set_high_watermark(struct log *log, int64_t offset)
 void log_raise_start(struct log *log, int64_t offset)
 {
     if (offset <= log->start) return;
+    log_start_will_rise(log);
     log->start = offset;
     log->local_start = MAX(log->local_start, offset);
     check_offsets(log);

@@ -18,6 +18,7 @@
 #include "log/partition/loss/missing_head.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
+#include "log/partition/stored_start.h"
 #include "log/partition/update.h"
 #include "log/replica/move.h"
 #include "log/replica/replica.h"
@@ -274,6 +275,7 @@ static void swap_take(struct log_move *move)
     log->scrub.sparse_end = MAX(log->scrub.sparse_end, future->scrub.sparse_end);
     if (log->scrub.sparse_end > 0) log_state_changed(log); /* For the new directory. */
     log_unaccepted_store_again(log);
+    log_start_moved(log);
     /* It may move back while the -delete directory exists. The UUID of a removed log tells why it
      * is set aside (strays.h). */
     if (log->state != LOG_DELETED) log->suffix_id = io_random_uuid(logs->io);

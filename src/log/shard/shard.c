@@ -46,13 +46,18 @@ void log_directory_job(struct log_directory *directory,
     io_job(directory->logs->io, op, run, argument);
 }
 
-uint64_t log_checkpoint_barrier(struct log_directory *directory)
+uint64_t log_checkpoint_file_barrier(struct log_directory *directory, enum checkpoint_kind kind)
 {
     struct checkpoint_requests *requests = &directory->checkpoints;
-    requests->due[CHECKPOINT_OF_RECOVERY] = true;
-    requests->due[CHECKPOINT_OF_STARTS] = true;
-    requests->due[CHECKPOINT_OF_WATERMARKS] = true;
-    return ++requests->barrier;
+    requests->due[kind] = true;
+    return requests->included[kind] = ++requests->barrier;
+}
+
+uint64_t log_checkpoint_barrier(struct log_directory *directory)
+{
+    (void)log_checkpoint_file_barrier(directory, CHECKPOINT_OF_RECOVERY);
+    (void)log_checkpoint_file_barrier(directory, CHECKPOINT_OF_STARTS);
+    return log_checkpoint_file_barrier(directory, CHECKPOINT_OF_WATERMARKS);
 }
 
 bool log_checkpoint_passed(const struct log_directory *directory, uint64_t barrier)

@@ -27,9 +27,12 @@
 /* Requests to write a directory's checkpoint files, served by directory/checkpointer.c. */
 struct checkpoint_requests {
     bool due[CHECKPOINT_KINDS];
-    uint32_t restarts; /* Calls of log_checkpoint_restart(). */
-    uint64_t barrier;  /* The latest barrier requested. */
-    uint64_t passed;   /* The latest barrier known to be on disk. */
+    uint32_t restarts;                   /* Calls of log_checkpoint_restart(). */
+    uint64_t barrier;                    /* The latest barrier requested. */
+    uint64_t passed;                     /* The latest barrier known to be on disk. */
+    uint64_t included[CHECKPOINT_KINDS]; /* The latest barrier that waits for each file. */
+    struct list unstored_starts; /* struct log whose log start offset has risen above the file's. */
+    uint64_t starts_barrier;     /* The latest barrier that was requested for those. */
 };
 
 /* One entry of log.dirs, as one shard sees it. */
@@ -234,6 +237,9 @@ void log_directory_job(struct log_directory *directory,
  * always passed. */
 uint64_t log_checkpoint_barrier(struct log_directory *directory);
 bool log_checkpoint_passed(const struct log_directory *directory, uint64_t barrier);
+
+/* Request a barrier for just this file. It also waits for the earlier barriers. */
+uint64_t log_checkpoint_file_barrier(struct log_directory *directory, enum checkpoint_kind kind);
 
 /* Restart the checkpoints that are being collected: a log has changed its key or its directory. */
 void log_checkpoint_restart(struct log_directory *directory);
