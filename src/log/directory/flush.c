@@ -1,6 +1,7 @@
 /* flush.c - see flush.h. */
 #include "log/directory/flush.h"
 
+#include "log/directory/presence.h"
 #include "log/format/creation_marker.h"
 #include "log/partition/jobs.h"
 #include "log/partition/loss/damage.h"
@@ -87,6 +88,7 @@ bool logs_flush_turn(struct logs *logs, int64_t now_ms)
                 log_after_ms(now_ms, logs->options.checkpoint_interval_ms);
             logs->changed.recovery_points = logs->changed.start_offsets = true;
             log_files_resize(logs);
+            logs_presence_request(logs, PRESENCE_ALL);
             rounds_begin_pass(logs_rounds(logs, BACKGROUND_CHECKPOINT), &logs->flusher->round);
         }
     }
@@ -96,6 +98,7 @@ bool logs_flush_turn(struct logs *logs, int64_t now_ms)
     if (now_ms >= logs->flusher->next_watermark_ms) {
         logs->flusher->next_watermark_ms =
             log_after_ms(now_ms, logs->options.high_watermark_interval_ms);
+        if (logs->changed.high_watermarks) logs_presence_request(logs, PRESENCE_WRITTEN);
         checkpoints_due(logs, CHECKPOINT_OF_WATERMARKS, &logs->changed.high_watermarks);
     }
     if (!logs->flusher->sweep.active) return false;

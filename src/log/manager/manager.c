@@ -48,6 +48,8 @@ static void init_directory(struct log_manager *manager, uint32_t index, const ch
     directory->activity = &managed->activity;
     directory->checkpointer = &managed->checkpointer;
     directory->shards = &managed->shards;
+    directory->presence = &managed->presence;
+    managed->presence.directory = directory;
     managed->ballast.directory = managed->activity.directory = directory;
     log_commit_init(directory);
     journal_ring_init(&managed->journal_ring, directory->path);
@@ -252,6 +254,8 @@ static int64_t turn_directory(struct log_directory *directory, int64_t now_ms)
 static int64_t turn_checkpoints(struct log_directory *directory, int64_t now_ms)
 {
     int64_t next_ms = log_checkpoint_turn(directory, now_ms);
+    if (log_presence_has_work(directory->presence))
+        next_ms = sooner_ms(next_ms, log_presence_turn(directory->presence, now_ms));
     return directory->journal != NULL && log_journal_needs_turn(directory) ? now_ms : next_ms;
 }
 

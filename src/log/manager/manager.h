@@ -9,6 +9,7 @@
 #include "log/directory/flush.h"
 #include "log/directory/journal_commit.h"
 #include "log/directory/journal_open.h"
+#include "log/directory/presence.h"
 #include "log/directory/shards.h"
 #include "log/healing/healing.h"
 #include "log/recovery/recovery.h"
@@ -29,6 +30,7 @@ struct managed_directory {
     struct log_ballast ballast;
     struct log_activity activity;
     struct checkpointer checkpointer;
+    struct log_presence presence;
     struct directory_shards shards;
     struct io_file *lock;  /* On the first shard. */
     bool offline_reported; /* To `watches`. */

@@ -69,11 +69,12 @@ struct segment {
     bool times_known; /* `max_time` is set. */
     bool first_known; /* `first_timestamp_ms` is set, or there is no batch. */
 
-    uint32_t compactions;  /* How often compaction has replaced its files since the load. */
-    uint32_t missed_bytes; /* Where the end of a read last missed the page cache; 0: never. */
-    uint32_t resume_bytes; /* The size at its last resume point (recovery/resume.c). */
-    uint32_t resume_count; /* Producer snapshots above its base. */
-    bool resume_lone;      /* There is only one, written by a clean shutdown. */
+    uint32_t compactions;   /* How often compaction has replaced its files since the load. */
+    uint32_t missed_bytes;  /* Where the end of a read last missed the page cache; 0: never. */
+    uint32_t checked_bytes; /* Written when its name was last checked (directory/presence.h). */
+    uint32_t resume_bytes;  /* The size at its last resume point (recovery/resume.c). */
+    uint32_t resume_count;  /* Producer snapshots above its base. */
+    bool resume_lone;       /* There is only one, written by a clean shutdown. */
 
     bool has_file;         /* Its .log file exists. */
     bool sealing;          /* A job reads its indexes, so they may not change or be unloaded. */

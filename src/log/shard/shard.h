@@ -102,6 +102,7 @@ struct log_directory {
     struct log_ballast *ballast;
     struct log_activity *activity;
     struct checkpointer *checkpointer;
+    struct log_presence *presence;
     struct directory_shards *shards;
 
     char path[DISK_PATH_MAX / 2];
