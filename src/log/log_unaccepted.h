@@ -1,8 +1,8 @@
 /* log_unaccepted.h - the certain losses with which a partition's only replica has gone on leading.
  *
  * New records and checkpoints erase the evidence of such a loss. So the log keeps it in its state
- * file, until an operator accepts it or the records are restored. It is only reported, and changes
- * nothing that the log serves. Thread: the shard's. */
+ * file, until an operator accepts it or the records are restored. Even after it is accepted, new
+ * records get no offset of a lost tail. Thread: the shard's. */
 #pragma once
 
 #include "log/log.h"
@@ -24,6 +24,10 @@ struct unaccepted_loss {
 
 /* The open log has no other replica: remember what loading has found to be lost. */
 void log_unaccepted_record(struct log *log);
+
+/* The only replica was offline, and its loss of the offsets below this one has been accepted. The
+ * log need not be open. Without memory, nothing happens. */
+void log_unaccepted_skip_to(struct log *log, int64_t offset);
 
 /* The log copies a leader that has such a loss. Without memory, nothing happens. */
 void log_unaccepted_inherit(struct log *log);

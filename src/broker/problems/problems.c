@@ -210,7 +210,7 @@ static void check_unaccepted(struct subject subject, const struct log *log)
 {
     static const char *const texts[UNACCEPTED_KINDS] = {
         [UNACCEPTED_HEAD] = "were lost from the start of the log",
-        [UNACCEPTED_TAIL] = "were lost from the end of the log, and new records reuse them",
+        [UNACCEPTED_TAIL] = "were lost from the end of the log",
         [UNACCEPTED_SEGMENTS] = "segments were lost; the broker's log names them",
         [UNACCEPTED_DIRECTORY] =
             "the log directory of its only replica was lost, so it has started empty",

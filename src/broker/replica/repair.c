@@ -225,18 +225,20 @@ static int16_t accept_loss(struct replica **replica, const struct replica_copy *
     if (copy->condition == COPY_SET_ASIDE) result = logs_put_back(node->logs, &name);
     if (copy->condition == COPY_DAMAGED) result = log_accept_damage((*replica)->log);
     if (result != LOG_OK) return error_of(result);
+    int64_t next_offset = (*replica)->replicated ? copy->end : MAX(copy->end, copy->known_end);
     if (copy->condition != COPY_SET_ASIDE)
         say(node->say, SAY_WARN, SAY_IN_BROKER,
             "partition %.*s-%d: a loss of records was accepted, so this replica may lead with the "
             "%lld offsets that it has; new records get the offsets from %lld on",
             (int)name.topic.size, (const char *)name.topic.data, name.partition,
-            (long long)(copy->end - copy->start), (long long)copy->end);
+            (long long)(copy->end - copy->start), (long long)next_offset);
     struct replica *now = *replica;
     if (copy->condition != COPY_PARTIAL) {
         now = replica_recreate(*replica, NULL);
         *replica = NULL;
     }
     if (now == NULL) return KAFKA_REPLICA_NOT_AVAILABLE;
+    if (now->log != NULL && next_offset > copy->end) log_unaccepted_skip_to(now->log, next_offset);
     mark_accepted(now);
     return KAFKA_NONE;
 }

@@ -27,6 +27,7 @@ static const char *const words[] = {
     [PARTITION_STATE_LOST_DIRECTORY] = "lost-directory ",
     [PARTITION_STATE_LOST_ON_LEADER] = "lost-on-leader ",
     [PARTITION_STATE_REUSE_EPOCH] = "reuse-epoch ",
+    [PARTITION_STATE_NEXT_OFFSET] = "next-offset ",
     [PARTITION_STATE_ASSUMED] = "assumed ",
     [PARTITION_STATE_SCRUB_END] = "scrub-end ",
     [PARTITION_STATE_TOPIC_ID] = "topic-id ",

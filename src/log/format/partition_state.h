@@ -22,6 +22,7 @@
  * | lost-directory 0 0   |                                                                   |
  * | lost-on-leader 0 0   |                                                                   |
  * | reuse-epoch 0 EPOCH  | New records in the lost tail have at least this leader epoch      |
+ * | next-offset 0 END    | A loss was accepted, but no new record gets an offset below END   |
  * | restored START END   | Producer snapshots may lack these batches, which were damaged     |
  * | unreplayed 0 END     | The producer state was built without damaged batches below END    |
  * | topic-id HIGH LOW    | The halves of the topic ID, in case partition.metadata is damaged |
@@ -55,6 +56,7 @@ enum partition_state_kind {
     PARTITION_STATE_LOST_DIRECTORY,
     PARTITION_STATE_LOST_ON_LEADER,
     PARTITION_STATE_REUSE_EPOCH,
+    PARTITION_STATE_NEXT_OFFSET,
     PARTITION_STATE_TOPIC_ID,
     PARTITION_STATE_RESTORED,
     PARTITION_STATE_UNREPLAYED,

@@ -10,6 +10,7 @@
 #include "log/format/scan.h"
 #include "log/partition/journaling.h"
 #include "log/partition/loss/damage.h"
+#include "log/partition/loss/lost_offsets.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/producers_promoted.h"
 #include "log/partition/roll.h"
@@ -417,6 +418,8 @@ int log_append(struct log *log, const struct log_append *in, struct log_appended
     *out = (struct log_appended){.offset_first = -1, .offset_end = -1, .append_time_ms = -1};
     assert((uint64_t)in->at_bytes + in->size_bytes <= in->buf->size_bytes);
     int result = append_admit(log, in);
+    if (result == LOG_OK && log->losses != NULL && in->origin == LOG_CLIENT && !in->keeps_offsets)
+        result = log_lost_offsets_cover(log, in);
     if (result != LOG_OK) return result;
 
     struct append append = {

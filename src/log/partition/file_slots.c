@@ -67,7 +67,7 @@ void log_files_turn(struct logs *logs)
         log_writes_submit(log);
         /* These need their directory before any write. */
         if (log->kind == LOG_KIND_FUTURE || log->truncation.task != NULL ||
-            log_unaccepted_exists(log))
+            log_unaccepted_has_lines(log))
             log_dir_create(log);
         logs->queues->write_granted = NULL;
     }

@@ -211,12 +211,10 @@ static void load_report(const struct load *load)
                    "still lacks offsets %lld to %lld: its oldest segments are missing from \"%s\"",
                    (long long)head->start, (long long)head->end - 1, log_dir_path(log).text);
     else if (found->durable_lost > 0)
-        log_report(
-            log,
-            "has lost offsets %lld to %lld: the log in \"%s\" ends below its recovery point; "
-            "new records will reuse these offsets",
-            (long long)log->end, (long long)(log->end + found->durable_lost - 1),
-            log_dir_path(log).text);
+        log_report(log,
+                   "has lost offsets %lld to %lld: the log in \"%s\" ends below its recovery point",
+                   (long long)log->end, (long long)(log->end + found->durable_lost - 1),
+                   log_dir_path(log).text);
 }
 
 /* Also after a failed attempt: the next one finds those records gone. */

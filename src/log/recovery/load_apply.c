@@ -324,7 +324,7 @@ static int store_emptied(struct load *load)
     partition_state_print(&text,
                           (struct partition_state_line){PARTITION_STATE_EMPTIED,
                                                         load->log->emptied_epoch, load->plan.end});
-    unaccepted_losses_print(&load->stored.unaccepted, &text);
+    unaccepted_losses_print(&load->stored.unaccepted, load->plan.end, &text);
     partition_state_finish(&text);
     int error = text.fault != SINK_OK ? -ENOMEM
                                       : disk_replace(load->io, load_path(load, NULL),

@@ -74,6 +74,7 @@ static int take_state_line(void *context, struct partition_state_line line)
     case PARTITION_STATE_LOST_SEGMENTS:
     case PARTITION_STATE_LOST_DIRECTORY:
     case PARTITION_STATE_LOST_ON_LEADER:
+    case PARTITION_STATE_NEXT_OFFSET:
     case PARTITION_STATE_REUSE_EPOCH: unaccepted_losses_read(&stored->unaccepted, line); return 0;
     case PARTITION_STATE_TOPIC_ID: return 0;
     case PARTITION_STATE_RESTORED:

@@ -7,7 +7,7 @@ import problems
 import pytest
 import rounds
 from batches import batch, record
-from dohle import Node, check_dohle, until
+from dohle import Node, check_dohle, run_dohle, until
 from node_http import metrics
 from nodes import Cluster
 from replicas import Partition
@@ -15,6 +15,7 @@ from topic_client import ask, create, list_offsets, produce_errors
 
 CONFIGS = {"segment.bytes": 1 << 20, "retention.ms": -1}
 GAUGE = 'problems{problem="records-lost",kind="error"}'
+STORAGE_ERROR = 56
 STATE = "dohle-partition-state"
 TAIL = "offsets 2 to 2 were lost from the end"
 HEAD = "offsets 0 to 0 were lost from the start"
@@ -53,6 +54,16 @@ def assert_reported(node, text):
     until(lambda: metrics(node)[GAUGE] == 1)
 
 
+def assert_continues_at(node, offset):
+    """A consumer gets the next record, whether it had passed the lost offsets or not."""
+    check_dohle("produce", "t", "-b", node.address, input="new\n")
+    assert list_offsets(node, "t") == [(0, offset + 1)]
+    for start in (offset - 1, offset):
+        assert check_dohle("consume", "t", "--partition", 0, "--from", start, "-b", node.address).stdout == "new\n"
+    assert node.stop() == 0
+    assert "corrupt" not in run_dohle("log", "check", *node.dirs).stdout
+
+
 def assert_clear(node):
     assert check_dohle("repair", "-b", node.address).stdout == "nothing needs a repair\n"
     check_dohle("cluster", "health", "-b", node.address)
@@ -89,6 +100,51 @@ def test_restored_records_end_the_report(base, text):
         node.start()
         assert_clear(node)
         assert list_offsets(node, "t", timestamp=-2) + list_offsets(node, "t") == [(0, 0), (0, 3)]
+
+
+@pytest.mark.parametrize("accepted", [False, True], ids=["reported", "accepted"])
+@pytest.mark.parametrize("pattern", [f"{2:020}.*", "*"], ids=["tail", "all"])
+def test_new_records_get_no_lost_offset(pattern, accepted):
+    with Node(dirs=1, http=True) as node:
+        lose(node, pattern)
+        node.start()
+        problems.await_present("records-lost", "-b", node.address)
+        if accepted:
+            problems.end("records-lost", "-b", node.address, TOPIC="t", PARTITION=0)
+        restart(node)
+        assert_continues_at(node, 3)
+
+
+@pytest.mark.logs_errors("t-0")
+@pytest.mark.parametrize("damage", ["removed", "corrupt"])
+def test_an_offline_replica_continues_after_its_accepted_loss(damage):
+    with Node(dirs=1, http=True) as node:
+        lose(node, "nothing")
+        if damage == "removed":
+            shutil.rmtree(directory_of(node))
+        else:
+            (directory_of(node) / f"{2:020}.log").write_bytes(b"?" * 600000)
+        node.start()
+        assert produce_errors(node, "t", batch(values=[b"refused"])) == [STORAGE_ERROR]
+        check_dohle("repair", "t", 0, "--accept-loss", "-b", node.address)
+        restart(node)
+        assert_continues_at(node, 3)
+
+
+@pytest.mark.logs_errors("t-0")
+def test_a_directory_that_is_removed_under_the_node_takes_no_more_writes():
+    with Node({"replica.high.watermark.checkpoint.interval.ms": 100}, dirs=1) as node:
+        for topic in ("t", "other"):
+            create(node, topic, 1)
+            assert produce_errors(node, topic, batch(values=[b"x"])) == [0]
+        shutil.rmtree(directory_of(node))
+        until(lambda: produce_errors(node, "t", batch(values=[b"x"])) == [STORAGE_ERROR])
+        assert "t-0" in check_dohle("cluster", "health", "-b", node.address, status=1).stdout
+        assert produce_errors(node, "other", batch(values=[b"x"])) == [0]
+        restart(node)
+        check_dohle("repair", "t", 0, "--accept-loss", "-b", node.address)
+        check_dohle("produce", "t", "-b", node.address, input="new\n")
+        check_dohle("cluster", "health", "--wait", 60, "-b", node.address)
 
 
 def test_a_compacted_topic_reports_a_segment_that_is_missing_after_a_crash():

@@ -107,7 +107,7 @@ static void print_state(const struct log *log, struct sink *text)
         if (range->unreadable) kind = PARTITION_STATE_UNREADABLE;
         print_line(text, kind, range->start, range->end);
     }
-    if (log->losses != NULL) unaccepted_losses_print(&log->losses->unaccepted, text);
+    if (log->losses != NULL) unaccepted_losses_print(&log->losses->unaccepted, log->flushed, text);
     if (log->losses != NULL && log->losses->restored.end > 0)
         print_line(text, PARTITION_STATE_RESTORED, log->losses->restored.start,
                    log->losses->restored.end);
@@ -180,7 +180,7 @@ int log_state_store_now(struct log *log)
 
 bool log_state_store(struct log *log)
 {
-    if (!log->has_dir && log->directory->error == 0 && log_unaccepted_exists(log)) {
+    if (!log->has_dir && log->directory->error == 0 && log_unaccepted_has_lines(log)) {
         if (log->state == LOG_READY && !log->directory->full) log_dir_create(log);
         return false;
     }

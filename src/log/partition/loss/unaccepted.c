@@ -36,6 +36,17 @@ bool log_unaccepted_exists(const struct log *log)
     return has_any(losses_of(log));
 }
 
+int64_t log_unaccepted_next_offset(const struct log *log)
+{
+    return MAX(losses_of(log)->next_offset, losses_of(log)->of[UNACCEPTED_TAIL].end);
+}
+
+/* Until the batch that covers those offsets is flushed, a crash would forget them. */
+static bool needs_next_offset(const struct log *log)
+{
+    return log_is_loaded(log) && losses_of(log)->next_offset > log->flushed;
+}
+
 /* ---- the state file -------------------------------------------------------------------------- */
 
 void unaccepted_losses_read(struct unaccepted_losses *losses, struct partition_state_line line)
@@ -45,12 +56,26 @@ void unaccepted_losses_read(struct unaccepted_losses *losses, struct partition_s
         losses->of[kind] = (struct unaccepted_loss){true, line.first, MAX(line.first, line.second)};
         return;
     }
+    if (line.kind == PARTITION_STATE_NEXT_OFFSET) {
+        losses->next_offset = MAX(line.second, 0);
+        return;
+    }
     assert(line.kind == PARTITION_STATE_REUSE_EPOCH);
     losses->reuse_epoch = line.second > INT32_MAX ? 0 : (int32_t)MAX(line.second, 0);
 }
 
-void unaccepted_losses_print(const struct unaccepted_losses *losses, struct sink *text)
+bool log_unaccepted_has_lines(const struct log *log)
 {
+    return log_unaccepted_exists(log) || needs_next_offset(log);
+}
+
+void unaccepted_losses_print(const struct unaccepted_losses *losses,
+                             int64_t flushed,
+                             struct sink *text)
+{
+    if (losses->next_offset > flushed)
+        partition_state_print(text, (struct partition_state_line){PARTITION_STATE_NEXT_OFFSET, 0,
+                                                                  losses->next_offset});
     for (uint32_t kind = 0; kind < UNACCEPTED_KINDS; kind++) {
         struct unaccepted_loss loss = losses->of[kind];
         if (loss.present)
@@ -70,7 +95,7 @@ static void store(struct log *log)
 
 void log_unaccepted_store_again(struct log *log)
 {
-    if (!log_unaccepted_exists(log)) return;
+    if (!log_unaccepted_has_lines(log)) return;
     log->losses->unaccepted.changes++;
     log_state_changed(log);
 }
@@ -105,9 +130,12 @@ static bool is_restored(const struct log *log, enum unaccepted_kind kind)
 
 bool log_unaccepted_adopt(struct log *log, const struct unaccepted_losses *stored)
 {
-    if (!has_any(stored) || losses_of(log)->changes > 0) return true; /* Memory is newer. */
+    if (losses_of(log)->changes > 0) return true; /* Memory is newer. */
+    if (!has_any(stored) && stored->next_offset == 0) return true;
     if (!log_losses_reserve(log, 1)) return false;
+    int64_t next_offset = MAX(stored->next_offset, losses_of(log)->next_offset);
     log->losses->unaccepted = *stored;
+    log->losses->unaccepted.next_offset = next_offset;
     for (enum unaccepted_kind kind = UNACCEPTED_HEAD; kind <= UNACCEPTED_TAIL; kind++) {
         if (!is_restored(log, kind)) continue;
         log->losses->unaccepted.of[kind] = (struct unaccepted_loss){0};
@@ -153,7 +181,7 @@ void log_unaccepted_record(struct log *log)
 {
     assert(log_is_loaded(log));
     struct unaccepted_losses found = find_losses(log);
-    if (has_any(&found)) {
+    if (has_any(&found) || needs_next_offset(log)) {
         assert(log->losses != NULL);
         for (uint32_t kind = 0; kind < UNACCEPTED_KINDS; kind++)
             merge(&log->losses->unaccepted.of[kind], found.of[kind]);
@@ -164,6 +192,13 @@ void log_unaccepted_record(struct log *log)
         log_report(
             log,
             "goes on without its lost records, and reports them until the loss is accepted" SEE_RECORDS_LOST);
+}
+
+void log_unaccepted_skip_to(struct log *log, int64_t offset)
+{
+    if (offset <= losses_of(log)->next_offset || !log_losses_reserve(log, 1)) return;
+    log->losses->unaccepted.next_offset = offset;
+    if (needs_next_offset(log)) store(log);
 }
 
 void log_unaccepted_record_directory(struct log *log)
@@ -193,7 +228,8 @@ void log_unaccepted_clear(struct log *log)
 {
     if (!log_unaccepted_exists(log)) return;
     struct unaccepted_losses *losses = &log->losses->unaccepted;
-    *losses = (struct unaccepted_losses){.changes = losses->changes,
+    *losses = (struct unaccepted_losses){.next_offset = log_unaccepted_next_offset(log),
+                                         .changes = losses->changes,
                                          .stored_changes = losses->stored_changes};
     store(log);
     (void)log_checkpoint_barrier(log->directory); /* The old recovery point is evidence too. */
