@@ -543,7 +543,9 @@ static int end_commit(struct journal_ring *ring, struct io *io, enum commit_step
     } else {
         enter_failed(progress, result, step == STEP_SYNC ? "sync" : "write");
     }
-    if (progress->state != before) concerned = ring->attached;
+    /* The shards leave a displaced journal after its last commit. */
+    if (progress->state != before || progress->state == JOURNAL_RING_DISPLACED)
+        concerned = ring->attached;
     concerned &= ~(UINT64_C(1) << ring->commit.starter); /* The end of its operation wakes it. */
     publish(ring);
     pthread_mutex_unlock(&ring->lock);
