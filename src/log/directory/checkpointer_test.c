@@ -325,7 +325,8 @@ static void stored_start_survives_a_power_cut(void **state)
     struct log *log = filled_log(f);
     for (int rises = 1; rises <= 4; rises++) {
         int64_t stored = log_stored_start(log);
-        rig_append(f->rig, log, &(struct rig_batch){.count = 1000, .timestamp_ms = 1000});
+        for (int i = 0; i < 10; i++)
+            rig_append(f->rig, log, &(struct rig_batch){.count = 50, .timestamp_ms = 1000});
         run_ms(f, 500);
         log_set_high_watermark(log, log_end_assigned(log));
         for (int seen = 0; seen < rises; stored = log_stored_start(log)) {
