@@ -121,7 +121,7 @@ const struct excuse_row excuse_table[EXCUSES] = {
         .effect = "A lookup by timestamp can find no offset if a deleted record matches it, as "
                   "in Kafka."},
     [EXCUSE_LOG_START_FALLS] = {
-        "log-start-falls", EXCUSE_RELAXED, EXCUSE_IN_SINGLE, EXCUSE_RARE,
+        "log-start-falls", EXCUSE_RELAXED, EXCUSE_IN_SINGLE, 21,
         .reason = "After a restart, a log may start at a lower offset than a client has seen, but "
                   "not below one that DeleteRecords has returned.",
         .effect = "A crash can undo a DeleteRecords that was not acknowledged yet, even if a "
