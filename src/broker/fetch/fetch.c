@@ -52,6 +52,8 @@ void fetch_gone(struct request *request)
     struct fetch *fetch = request->parked;
     fetch->gone = true;
     if (fetch->reading_count > 0) return; /* The parts use the request. A read never waits. */
+    /* Its partitions are not checked yet, and a client without a response starts a new session. */
+    if (fetch->session != NULL) fetch->session->closed = true;
     fetch_detach(fetch, false);
     request_finish(request);
 }

@@ -171,6 +171,7 @@ enum fetch_phase {
 /* Progress of building the response. */
 struct fetch_output {
     uint32_t next;                /* Item. */
+    bool has_refused;             /* An item that a session must not keep. */
     uint64_t bytes, memory_bytes; /* Of the records so far: all, and those not sent from files. */
     struct fetch_response *response;
     struct fetch_response_partition_data *free_entry;

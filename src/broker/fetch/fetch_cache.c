@@ -6,6 +6,10 @@
 #define SEGMENT_IDS 268435455 /* The ids of a segment's sessions are one range of this size. */
 #define EVICT_MS    120000
 
+/* A session grows only while all together take less than the node's memory divided by this. */
+#define CONSUMER_MEMORY_DIVISOR 8u
+#define FOLLOWER_MEMORY_DIVISOR 4u
+
 static struct fetch_cache *lock(const struct node *node)
 {
     struct fetch_cache *cache = &node->process->peers[0]->fetches->cache;
@@ -21,9 +25,12 @@ static void unlock(struct fetch_cache *cache)
 void fetch_cache_init(struct fetch_cache *cache, struct node *node)
 {
     int64_t slots = broker_setting_number(node, "max.incremental.fetch.session.cache.slots");
+    int64_t partitions = broker_setting_number(node, "max.partitions.per.fetch.session");
     *cache = (struct fetch_cache){.lock = PTHREAD_MUTEX_INITIALIZER,
                                   .seed = io_random(node->io, IO_RANDOM_HASH),
-                                  .segment_slots = (uint32_t)slots / FETCH_CACHE_SEGMENTS};
+                                  .segment_slots = (uint32_t)slots / FETCH_CACHE_SEGMENTS,
+                                  .partitions_max = (uint32_t)partitions,
+                                  .node_bytes = (uint64_t)broker_memory_bytes(node, true)};
     map_init(&cache->by_id, node->mem, cache->seed);
     for (uint32_t i = 0; i < FETCH_CACHE_SEGMENTS; i++)
         list_init(&cache->segments[i]);
@@ -31,7 +38,7 @@ void fetch_cache_init(struct fetch_cache *cache, struct node *node)
 
 void fetch_cache_free(struct fetch_cache *cache)
 {
-    assert(cache->by_id.count == 0);
+    assert(cache->by_id.count == 0 && cache->size_bytes == 0);
     map_free(&cache->by_id);
 }
 
@@ -60,6 +67,7 @@ static void drop(struct node *node, struct fetch_cache *cache, struct fetch_sess
     map_remove(&cache->by_id, &session->node);
     list_remove(&session->link);
     cache->counts[session->segment]--;
+    cache->size_bytes -= session->counted_bytes;
     fetch_session_drop(node, session);
 }
 
@@ -112,6 +120,31 @@ static bool make_room(struct node *node,
     return victim != NULL;
 }
 
+/* Followers are exempt: without a session, replication would be slowest on the largest brokers. */
+static bool may_have(const struct node *node, bool privileged, uint32_t partition_count)
+{
+    return privileged || partition_count <= node->process->peers[0]->fetches->cache.partitions_max;
+}
+
+/* Whether the session may take `more_bytes`. Drops abandoned sessions if they are in the way. */
+static bool may_grow(struct node *node,
+                     struct fetch_cache *cache,
+                     const struct fetch_session *growing,
+                     uint64_t more_bytes)
+{
+    uint64_t limit_bytes = cache->node_bytes / (growing->privileged ? FOLLOWER_MEMORY_DIVISOR
+                                                                    : CONSUMER_MEMORY_DIVISOR);
+    if (cache->size_bytes + more_bytes <= limit_bytes) return true;
+    for (uint32_t i = 0; i < FETCH_CACHE_SEGMENTS; i++) {
+        list_foreach (link, &cache->segments[i]) {
+            struct fetch_session *session = container_of(link, struct fetch_session, link);
+            if (growing->used_ms - session->used_ms <= EVICT_MS) break;
+            if (!session->busy) drop(node, cache, session);
+        }
+    }
+    return cache->size_bytes + more_bytes <= limit_bytes;
+}
+
 /* ---- requests -------------------------------------------------------------------------------- */
 
 /* Give the session an id in its segment. False: no memory. */
@@ -133,7 +166,8 @@ struct fetch_session *fetch_cache_open(struct node *node,
                                        const struct fetch_session_claim *claim,
                                        uint32_t partition_count)
 {
-    if (process_closing(node->process)) return NULL;
+    if (process_closing(node->process) || !may_have(node, claim->privileged, partition_count))
+        return NULL;
     struct fetch_session *session =
         fetch_session_new(node, node->process->peers[0]->fetches->cache.seed);
     if (session == NULL) return NULL;
@@ -146,7 +180,9 @@ struct fetch_session *fetch_cache_open(struct node *node,
     session->principal = principal_hash(cache, claim->principal);
     session->segment = cache->next_segment;
     cache->next_segment = (cache->next_segment + 1) % FETCH_CACHE_SEGMENTS;
-    bool added = make_room(node, cache, session, partition_count) && insert(node, cache, session);
+    uint64_t least_bytes = (uint64_t)partition_count * sizeof(struct fetch_partition);
+    bool added = may_grow(node, cache, session, least_bytes) &&
+                 make_room(node, cache, session, partition_count) && insert(node, cache, session);
     unlock(cache);
     if (added) return session;
     fetch_session_drop(node, session);
@@ -179,6 +215,22 @@ int16_t fetch_cache_resume(struct node *node,
     }
     unlock(cache);
     return error;
+}
+
+bool fetch_cache_keep(struct node *node, struct fetch_session *session)
+{
+    uint64_t bytes = fetch_session_bytes(node, session);
+    if (!may_have(node, session->privileged, session->index.count)) return false;
+    if (bytes == session->counted_bytes) return true;
+    struct fetch_cache *cache = lock(node);
+    bool kept = bytes < session->counted_bytes ||
+                may_grow(node, cache, session, bytes - session->counted_bytes);
+    if (kept) {
+        cache->size_bytes = cache->size_bytes - session->counted_bytes + bytes;
+        session->counted_bytes = bytes;
+    }
+    unlock(cache);
+    return kept;
 }
 
 void fetch_cache_release(struct node *node, struct fetch_session *session)

@@ -1,5 +1,6 @@
 /* fetch_cache.h - the fetch sessions of the whole node, at most
  * max.incremental.fetch.session.cache.slots. Which one may be evicted follows Kafka's rules.
+ * A session outlives its connection, so the size of each and of all together is limited too.
  *
  * One request at a time has a session, from fetch_cache_open() or fetch_cache_resume() until
  * fetch_cache_release(). Thread: any shard's; `node` is the caller's. */
@@ -12,8 +13,11 @@
 
 struct fetch_cache {
     pthread_mutex_t lock;
-    uint64_t seed;          /* Constant. */
-    uint32_t segment_slots; /* Constant. */
+    uint64_t seed;           /* Constant. */
+    uint32_t segment_slots;  /* Constant. */
+    uint32_t partitions_max; /* Constant. max.partitions.per.fetch.session */
+    uint64_t node_bytes;     /* Constant. The memory of which the sessions may take a fraction. */
+    uint64_t size_bytes;
     struct map by_id;
     struct list segments[FETCH_CACHE_SEGMENTS];
     uint32_t counts[FETCH_CACHE_SEGMENTS];
@@ -35,7 +39,7 @@ void fetch_cache_init(struct fetch_cache *cache, struct node *node);
 void fetch_cache_free(struct fetch_cache *cache);
 
 /* A new session for a request with `partition_count` partitions. NULL: the cache is full of better
- * ones, there is no memory, or the node is shutting down. */
+ * ones, the session would be too large, there is no memory, or the node is shutting down. */
 MUST_USE struct fetch_session *fetch_cache_open(struct node *node,
                                                 const struct fetch_session_claim *claim,
                                                 uint32_t partition_count);
@@ -44,6 +48,10 @@ MUST_USE struct fetch_session *fetch_cache_open(struct node *node,
 MUST_USE int16_t fetch_cache_resume(struct node *node,
                                     const struct fetch_session_claim *claim,
                                     struct fetch_session **out);
+
+/* Before the response: count what the request has added to its session. False: the session is too
+ * large to be kept, and the caller must close it. */
+MUST_USE bool fetch_cache_keep(struct node *node, struct fetch_session *session);
 
 /* The session's request has ended. Drops the session if it is closed. */
 void fetch_cache_release(struct node *node, struct fetch_session *session);

@@ -143,6 +143,15 @@ static void fit_memory(struct fetch *fetch, struct fetch_item *item)
     if (in_memory) output->memory_bytes += item->size_bytes;
 }
 
+/* Anybody can name such partitions, and as many as they like. A follower may only be ahead of this
+ * broker's metadata. */
+static bool is_refused(const struct fetch *fetch, int16_t error)
+{
+    if (error == KAFKA_TOPIC_AUTHORIZATION_FAILED) return true;
+    return fetch->reader.replica_id < 0 &&
+           (error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION || error == KAFKA_UNKNOWN_TOPIC_ID);
+}
+
 /* An incremental response leaves out a partition of which the client knows everything. */
 static void output_next(struct fetch *fetch)
 {
@@ -153,6 +162,7 @@ static void output_next(struct fetch *fetch)
     item->in_response = fetch->full || item->moved || item->size_bytes > 0 ||
                         item->error != KAFKA_NONE || item->diverging || item->read_replica >= 0;
     if (!item->in_response) return;
+    output->has_refused |= is_refused(fetch, item->error);
     if (fetch->session != NULL && item->size_bytes > 0) item->rank = fetch->session->next_rank++;
     slice_spend(fetch->node->shard, fetch_item_units(item));
     if (output->last == NULL || !is_same_topic(fetch, output->last, item))
@@ -258,6 +268,17 @@ static void note_owner(const struct fetch *fetch)
     connection_note_owner(fetch->request->connection, owner);
 }
 
+/* Returns the response's session id. After 0, the client sends a full fetch. */
+static int32_t keep_or_close_session(struct fetch *fetch)
+{
+    struct fetch_session *session = fetch->session;
+    if (session->index.count > 0 && !fetch->output.has_refused &&
+        fetch_cache_keep(fetch->node, session))
+        return session->id;
+    session->closed = true;
+    return 0;
+}
+
 static void respond_some(struct request *request)
 {
     struct fetch *fetch = request->parked;
@@ -270,10 +291,7 @@ static void respond_some(struct request *request)
         fetch_fail(fetch);
         return;
     }
-    if (fetch->session != NULL && !fetch->full && fetch->session->index.count == 0)
-        fetch->session->closed = true; /* Its last partition was forgotten. */
-    else if (fetch->session != NULL)
-        response->session_id = fetch->session->id;
+    if (fetch->session != NULL) response->session_id = keep_or_close_session(fetch);
     note_owner(fetch);
     fetch_detach(fetch, charge(fetch, response));
     request_reply(request, response);

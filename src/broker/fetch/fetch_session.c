@@ -94,6 +94,7 @@ struct fetch_partition *fetch_session_add(struct fetch_session *session,
     list_init(&partition->wait.link);
     if (!map_insert(&session->index, &partition->node))
         return mem_put(session->index.mem, partition, size_bytes);
+    session->partition_bytes += size_bytes;
     return partition;
 }
 
@@ -101,6 +102,14 @@ void fetch_session_remove(struct fetch_session *session, struct fetch_partition 
 {
     map_remove(&session->index, &partition->node);
     list_remove(&partition->unplaced);
+    session->partition_bytes -= partition->size_bytes;
+}
+
+/* The index does not shrink when partitions are forgotten. */
+uint64_t fetch_session_bytes(const struct node *node, const struct fetch_session *session)
+{
+    return session_bytes(node) + session->partition_bytes +
+           (uint64_t)session->index.bucket_count * sizeof(session->index.buckets[0]);
 }
 
 /* ---- lifetime -------------------------------------------------------------------------------- */

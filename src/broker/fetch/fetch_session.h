@@ -79,12 +79,14 @@ struct fetch_session {
     int32_t epoch; /* Expected next. */
     bool busy;     /* A request has it. */
     int64_t created_ms, used_ms;
+    uint64_t counted_bytes; /* Its part of the cache's size. Only the request that has it writes. */
 
     /* For the request that has it. */
     struct map index;     /* All partitions, by topic id or name, and number. */
     struct list unplaced; /* Those whose shard is a guess, because their topic id is unknown. */
     uint64_t used_shards; /* Those that have been given a partition. */
     uint64_t next_rank;
+    uint64_t partition_bytes; /* Of those in the index. */
 
     struct fetch_session_slice slices[]; /* By shard. */
 };
@@ -96,6 +98,9 @@ MUST_USE struct fetch_session *fetch_session_new(struct node *node, uint64_t see
 
 /* Have the shards free their slices; the last one frees the session. No request may have it. */
 void fetch_session_drop(struct node *node, struct fetch_session *session);
+
+/* The memory that the session keeps between requests. */
+uint64_t fetch_session_bytes(const struct node *node, const struct fetch_session *session);
 
 /* The partition with the topic and number of `wanted`, or NULL. */
 struct fetch_partition *fetch_session_find(const struct fetch_session *session,

@@ -97,7 +97,7 @@ def script_fetch_sessions(side):
         go([], session, 5)
         go([("session", partition(1, 1))], session, 6)
         go([("session", partition(0, 2))], session, 7, forget=[("session", 0)])
-        go([("session", partition(0, 9))], session, 8)
+        go([], session, 8)
         go([], session, 9)
         go([], session, 10, forget=[("session", 9, 5)])
         go([("session", partition(99, 2))], session, 11)
@@ -115,35 +115,33 @@ def script_fetch_sessions(side):
         go([], answer["SessionId"], 1)
         answer = go([("session", partition(5))], epoch=0)
         go([("session", partition(12), partition(0, 1))], answer["SessionId"], 0)
-        if version < 13:
-            answer = go([("no-such", partition(0)), ("session", partition(12))], epoch=0)
-            go([], answer["SessionId"], 1)
-            go([], answer["SessionId"], 2, forget=[("no-such", 0)])
-            go([], answer["SessionId"], 3)
-        else:
-            answer = go([(b"0123456789abcdef", partition(0)), ("session", partition(12))], epoch=0)
-            go([], answer["SessionId"], 1)
-            go([], answer["SessionId"], 2, forget=[(b"0123456789abcdef", 0)])
-            go([], answer["SessionId"], 3)
-            if version == 13:
-                fetch(side, [("session", partition(0))], 12, answer["SessionId"], 4)
-        answer = go([], epoch=0)
-        go([], answer["SessionId"], 1)
-        go([], answer["SessionId"], 2)
-        answer = go([], epoch=0)
-        go([("session", partition(3))], answer["SessionId"], 1)
-        go([], answer["SessionId"], 2)
+        if version == 13:
+            fetch(side, [("session", partition(0))], 12, go([("session", partition(12))], epoch=0)["SessionId"], 1)
         answer = go([("session", partition(12), partition(0, 1))], epoch=0)
         go([], answer["SessionId"], 1, forget=[("session", 0, 1)])
         go([], answer["SessionId"], 2)
+
+
+def script_fetch_sessions_not_kept(side):
+    """Kafka 4.4.0 keeps these sessions, and 4.4.1 does not (commit 6c871ef2959)."""
+    def ends(answer):
+        assert (answer["SessionId"] == 0) == (side.name != "Kafka"), answer
+
+    filled(side, "unkept", 3)
+    for version in (7, 12, 13, 18):
+        def go(topics, session=0, epoch=0):
+            return fetch(side, topics, version, session, epoch)
+        ends(go([]))
+        ends(go([("no-such" if version < 13 else b"0123456789abcdef", partition(0)), ("unkept", partition(12))]))
+        ends(go([("unkept", partition(0, 9))], go([("unkept", partition(12))])["SessionId"], 1))
         made(side, topic(f"session-goes-{version}"))
-        answer = go([(f"session-goes-{version}", partition(0))], epoch=0)
+        answer = go([(f"session-goes-{version}", partition(0))])
         known = side.topic_id(f"session-goes-{version}")
         side.ask("DeleteTopics", 6, {"Topics": [{"Name": f"session-goes-{version}"}], "TimeoutMs": 10000})
         from scripts.topics import gone
         gone(side, f"session-goes-{version}")
-        go([], answer["SessionId"], 1)
-        fetch(side, [(known if version >= 13 else f"session-goes-{version}", partition(0))], version)
+        ends(go([], answer["SessionId"], 1))
+        go([(known if version >= 13 else f"session-goes-{version}", partition(0))], epoch=-1)
 
 
 def script_fetch_session_watermarks(side):
