@@ -353,6 +353,12 @@ static void fetched(struct net_call *call, struct net_response *response)
             const struct fetch_response_partition_data *data = &topic->partitions.items[p];
             struct follower *follower = member_of(fetcher, topic->topic_id, data->partition_index);
             if (follower == NULL || !follower->in_session) continue;
+            /* Without a session, the leader gives its bytes to the partitions that are listed
+             * first. */
+            if (body->session_id == 0 && data->records.size > 0) {
+                list_remove(&follower->member);
+                list_append(&fetcher->members, &follower->member);
+            }
             if (accepts(follower, data))
                 deliver(follower, data, response->buf);
             else /* The leader takes these offsets as delivered, and would not send them again. */
