@@ -20,7 +20,11 @@
 #include "base/limits.h"
 #include "core/quota/quota_rate.h"
 
-#define QUOTA_IDLE_MS    (60 * 60 * 1000) /* A bucket without use is dropped after that. */
+#define QUOTA_IDLE_MS (60 * 60 * 1000) /* A bucket without use is dropped after that. */
+
+/* Of all buckets. A client chooses its id, and may make it long and change it with each request. */
+#define QUOTA_KEYS_BYTES_MAX (16u * 1024u * 1024u)
+
 #define QUOTA_PART_BYTES (5u + QUOTA_NAME_MAX)
 #define QUOTA_KEY_BYTES  (1u + 2u * QUOTA_PART_BYTES)
 
@@ -72,7 +76,8 @@ struct quota {
     struct quota_options options;
     struct map limits;
     struct map buckets;
-    struct list used; /* Of struct quota_bucket, the longest unused first. */
+    struct list used;   /* Of struct quota_bucket, the longest unused first. */
+    uint64_t key_bytes; /* Of the buckets. */
     uint32_t limit_counts[QUOTA_KINDS][QUOTA_TAGS][QUOTA_TAGS];
     uint32_t kind_counts[QUOTA_KINDS];
     uint8_t *scratch; /* Room for a key, while there are limits. */
@@ -235,6 +240,7 @@ static void bucket_drop(struct quota *quota, struct quota_bucket *bucket)
 {
     size_t size = bucket_head_bytes(quota, bucket->key[0]) + bucket->node.key.size;
     map_remove(&quota->buckets, &bucket->node);
+    quota->key_bytes -= bucket->node.key.size;
     list_remove(&bucket->used);
     mem_put(quota->mem, bucket, size);
 }
@@ -253,6 +259,8 @@ static void buckets_expire(struct quota *quota, int64_t now_ms, uint32_t count_m
 static struct quota_bucket *bucket_new(struct quota *quota, struct view key)
 {
     size_t head = bucket_head_bytes(quota, key.data[0]);
+    while (quota->key_bytes + key.size > QUOTA_KEYS_BYTES_MAX)
+        bucket_drop(quota, container_of(quota->used.next, struct quota_bucket, used));
     struct quota_bucket *bucket = mem_get(quota->mem, head + key.size);
     if (bucket == NULL) return NULL;
     bucket->key = (uint8_t *)bucket + head;
@@ -262,6 +270,7 @@ static struct quota_bucket *bucket_new(struct quota *quota, struct view key)
     list_init(&bucket->used);
     if (!map_insert(&quota->buckets, &bucket->node))
         return mem_put(quota->mem, bucket, head + key.size);
+    quota->key_bytes += key.size;
     return bucket;
 }
 

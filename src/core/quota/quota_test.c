@@ -308,6 +308,23 @@ static void test_idle_buckets_expire_without_new_clients(void **unused)
     rig_close(&rig);
 }
 
+static void test_long_client_ids_take_limited_memory(void **unused)
+{
+    (void)unused;
+    struct rig rig;
+    char id[30000] = "";
+    memset(id, 'c', sizeof(id) - 1);
+    rig_open(&rig);
+    limit(&rig, QUOTA_PRODUCE, NULL, "", 100);
+    for (uint32_t i = 0; i < 1000; i++) {
+        id[0] = (char)('0' + i / 32);
+        id[1] = (char)('0' + i % 32);
+        assert_int_equal(produce(&rig, "u", id, 2000, 5000), 10000);
+    }
+    assert_in_range(rig.heap.mem.used_bytes, 15 << 20, 17 << 20);
+    rig_close(&rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -322,6 +339,7 @@ int main(void)
         cmocka_unit_test(test_infinite_mutation_rate),
         cmocka_unit_test(test_told),
         cmocka_unit_test(test_memory),
+        cmocka_unit_test(test_long_client_ids_take_limited_memory),
         cmocka_unit_test(test_idle_buckets_expire_without_new_clients),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
