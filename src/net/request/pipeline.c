@@ -21,6 +21,10 @@ _Static_assert(NET_PIPELINE_MAX <= UINT16_MAX, "a connection counts its requests
 #define PART_OVERHEAD_BYTES 1024U
 #define SLOT_REQUESTS_MAX   256U
 
+/* The frames in flight of a connection's other requests. Their partitions take many times their
+ * size on the wire, in memory and in time. A thousand commits of one partition still fit. */
+#define OTHER_BYTES_MAX (64U * 1024U)
+
 /* For so long after a mute, a connection pipelines only Produce requests. */
 #define THROTTLED_MS 1000
 
@@ -56,14 +60,20 @@ static bool may_pipeline(const struct shard *shard)
     return used_bytes(shard) < MAX(limit_bytes(shard) / 8 * 5, SHALLOW_ROOM_MIN_BYTES);
 }
 
+/* The connection's frames in flight, if this one started. */
+static uint64_t bytes_with(const struct connection *connection, struct view frame)
+{
+    const struct request *last = connection_last_request(connection);
+    return last->pipelined_bytes + last->frame_bytes + frame.size -
+           connection_first_request(connection)->pipelined_bytes;
+}
+
 /* A quota on request time acts only after a response, so everything in flight exceeds it. */
 static bool may_deepen(const struct connection *connection, struct view frame)
 {
     const struct shard *shard = connection->shard;
     const struct request *last = connection_last_request(connection);
     bool quotas = shard->runtime->charging == SHARD_CHARGE_TIME;
-    uint64_t bytes = last->pipelined_bytes + last->frame_bytes + frame.size -
-                     connection_first_request(connection)->pipelined_bytes;
     if (connection->request_count >= NET_PIPELINE_MAX) return false;
     if (quotas && connection->muted_ms > 0 &&
         runtime_api_has(shard, last->api->key, NET_API_PIPELINED))
@@ -71,7 +81,8 @@ static bool may_deepen(const struct connection *connection, struct view frame)
     if (last->deep_parts > 0 &&
         shard->requests->deep_requests[last->deep_slot] >= SLOT_REQUESTS_MAX)
         return false;
-    return bytes <= (quotas ? NET_PIPELINE_QUOTA_BYTES : NET_PIPELINE_BYTES) &&
+    return bytes_with(connection, frame) <=
+               (quotas ? NET_PIPELINE_QUOTA_BYTES : NET_PIPELINE_BYTES) &&
            used_bytes(shard) < limit_bytes(shard) / 2;
 }
 
@@ -106,7 +117,11 @@ bool pipeline_admits(const struct connection *connection, struct view frame)
     assert(connection->unapplied_count <= connection->request_count);
     const struct request *last = connection_last_request(connection);
     if (frame.size < 2 || last->offloaded || last->exclusive) return false;
-    if (!keeps_order(connection, (int16_t)load_be16(frame.data))) return false;
+    int16_t key = (int16_t)load_be16(frame.data);
+    if (!keeps_order(connection, key)) return false;
+    if (!runtime_api_has(connection->shard, key, NET_API_PIPELINED) &&
+        bytes_with(connection, frame) > OTHER_BYTES_MAX)
+        return false;
     return connection->request_count < NET_PIPELINE_MIN ? may_pipeline(connection->shard)
                                                         : may_deepen(connection, frame);
 }

@@ -8,6 +8,7 @@ from pathlib import Path
 import batches
 import holds
 import kmsg
+import node_http
 import pytest
 import topic_calls
 from dohle import Node, until
@@ -53,7 +54,7 @@ def server(request, tmp_path, monkeypatch):
     for name, value in files.environment.items():
         monkeypatch.setenv(name, value)
     # No hold covers the writes that make the journal durable.
-    with Node({**SETTINGS, **AUTHORIZER, "dohle.shards": shards, "dohle.journal.enable": "false", "offsets.commit.timeout.ms": 600000}) as node:
+    with Node({**SETTINGS, **AUTHORIZER, "dohle.shards": shards, "dohle.journal.enable": "false", "offsets.commit.timeout.ms": 600000}, http=True) as node:
         server = Server(node, files)
         if has_quota:
             entry = {"Entity": [{"EntityType": "client-id", "EntityName": None}], "Ops": [{"Key": "request_percentage", "Value": 1000.0}]}
@@ -129,10 +130,6 @@ def test_share_state_writes(server):
 
 def test_share_acknowledgements(server):
     """A share partition has one write in flight, and the next one has all acknowledgements that have arrived."""
-    def has_all_started():
-        with contextlib.closing(Connection(server.node.port)) as other:
-            return other.ask("ShareAcknowledge", 2, {"GroupId": group.name, "MemberId": "m", "ShareSessionEpoch": member.epoch})["ErrorCode"] == 0
-
     group = Group(server.client, "shared")
     group.produce(COUNT)
     member = Member(group, "m")
@@ -141,7 +138,7 @@ def test_share_acknowledgements(server):
         for offset in range(COUNT):
             member.send("ShareAcknowledge", (offset, offset, ACCEPT))
             member.epoch += 1
-        until(has_all_started, "the last acknowledgement")
+        until(lambda: node_http.metric_sum(server.node, "requests_in_process") >= COUNT, "the last acknowledgement")
     assert not any(errors([member.receive() for _ in range(COUNT)]))
     assert group.finished() == COUNT
 
@@ -209,6 +206,22 @@ def test_responses_that_wait_behind_a_sync_count_as_memory(tmp_path, monkeypatch
             with pytest.raises(TimeoutError):  # The node stops reading.
                 connection.socket.sendall((len(request).to_bytes(4, "big") + request) * 30000)
             assert peak_mib(node) - before < 32
+
+
+def test_a_connection_has_few_wide_commits_in_flight(server):
+    """Their partitions take many times their size on the wire."""
+    server.client.ask(*topic_calls.create("wide", 1000))
+    wide = {"GroupId": "a", "Topics": [{"Name": "wide", "Partitions": [{"PartitionIndex": p, "CommittedMetadata": "m"} for p in range(1000)]}]}
+    until(lambda: not any(errors(server.client.ask("OffsetCommit", 8, wide))), "the topic")
+    before = server.batch_count("__consumer_offsets")
+    with Connection(server.node.port) as connection:
+        with server.files.syncs():
+            for _ in range(6):
+                connection.send("OffsetCommit", 8, wide)
+            until(lambda: server.batch_count("__consumer_offsets") >= before + 3, "three commits")
+            time.sleep(0.5)
+            assert server.batch_count("__consumer_offsets") == before + 3
+        assert not any(errors([connection.receive() for _ in range(6)]))
 
 
 def peak_mib(node):
