@@ -3,6 +3,7 @@
 
 #include "broker/api_error.h"
 #include "broker/broker.h"
+#include "broker/produce/first_batch.h"
 #include "gen/fetch_request.h"
 #include "gen/metadata_request.h"
 #include "gen/metadata_response.h"
@@ -98,6 +99,8 @@ bool fault_error_prepare(struct fault_error *error,
         failing.value = fault_message_select(&failing, &error->target, true, &request->arena).value;
     }
     if (failing.value == NULL) return false;
+    if (request->api->key == API_PRODUCE && !rule->action.apply)
+        first_batch_refused_all(node_of(request->shard), failing.value, rule->action.error);
     error->response =
         error_response(request, failing.value, rule->action.error, error->target.by_topic);
     return error->response != NULL;

@@ -101,8 +101,6 @@ static void produce_abort(struct produce *produce)
         struct produce_part *part = &produce->parts[i];
         if (part->state == PRODUCE_CONFIRMING) produce_fail_unconfirmed(part);
         if (part->state == PRODUCE_DONE || part->state == PRODUCE_VALIDATING) continue;
-        if (part->state == PRODUCE_QUEUED)
-            (void)verification_expect_retry(part->wait.replica, part->records);
         bool appended = part->state == PRODUCE_WAITING; /* The response says where. */
         int64_t base_offset = part->out->base_offset, ms = part->out->log_append_time_ms;
         produce_fail(part, produce->abort_error);
@@ -309,6 +307,7 @@ struct produces *produces_new(struct node *node)
     list_init(&produces->stalled);
     list_init(&produces->orphans);
     list_init(&produces->ids.waits);
+    first_batch_init(&produces->first_batches, node);
     compress_work_init(&produces->compress, node->mem);
     return produces;
 }
@@ -319,6 +318,7 @@ void produces_free(struct node *node, struct produces *produces)
     assert(produces->queues.count == 0 && list_empty(&produces->orphans));
     map_free(&produces->queues);
     verifications_free(produces->verifications);
+    first_batch_free(&produces->first_batches);
     compress_work_free(&produces->compress);
     mem_put(node->mem, produces, sizeof(*produces));
 }

@@ -108,8 +108,25 @@ static bool is_expected(int16_t error)
            error == KAFKA_RECORD_LIST_TOO_LARGE || error == KAFKA_CORRUPT_MESSAGE;
 }
 
+/* False: no memory. A part without a replica is the one that is starting, or its topic is gone. */
+static bool produce_expect_retry(const struct produce_part *part, int16_t error)
+{
+    const struct produce *produce = part->produce;
+    bool written = part->state == PRODUCE_WAITING || !part->needs_frame;
+    if (written || produce->acks == 0 || part->keeps_offsets) return true;
+    struct first_batch batch = {
+        .replica = part->wait.replica, .partition = part->out->index, .records = part->records};
+    if (batch.replica == NULL) {
+        if (part != &produce->parts[produce->started - 1]) return true;
+        batch.topic_id = produce->response->responses.items[produce->topic].topic_id;
+        batch.topic = produce->response->responses.items[produce->topic].name;
+    }
+    return first_batch_refused(produce->node, &batch, error);
+}
+
 void produce_fail(struct produce_part *part, int16_t error)
 {
+    (void)produce_expect_retry(part, error);
     if (part->wait.replica != NULL && part->state != PRODUCE_WAITING) /* Else it was counted. */
         traffic_count(&part->produce->node->replicas->traffic, part->wait.replica->topic_id,
                       (struct traffic_counts){.writes = 1, .failed_writes = !is_expected(error)});
@@ -240,7 +257,6 @@ static void produce_appended(struct produce_part *part,
 {
     struct traffic_counts counts = {.writes = 1};
     if (UNLIKELY(part->keeps_offsets)) produce_restore_audit(part, KAFKA_NONE);
-    verification_batch_appended(part->wait.replica, part->records);
     if (result != LOG_DUPLICATE) {
         counts.produced_bytes = part->records.size;
         counts.produced_records = (uint64_t)(appended->offset_end - appended->offset_first);
@@ -296,8 +312,8 @@ static bool produce_admit(struct produce_part *part)
         produce_fail(part, PRODUCE_CONDITION_FAILED);
         return false;
     }
-    if (part->guard != NULL) return produce_transaction_admit(part);
-    if (!verification_overtakes_retry(replica, part->records)) return true;
+    if (part->guard != NULL && !produce_transaction_admit(part)) return false;
+    if (first_batch_admit(replica, part->records)) return true;
     part->out->log_start_offset = log_start(replica->log);
     produce_refuse(part, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
     return false;
@@ -344,7 +360,6 @@ void produce_append(struct produce_part *part)
             result = log_confirm_duplicate(part->wait.replica->log, &in);
     }
     if (result == LOG_E_BUSY) result = produce_wait_for_room(part);
-    if (result == LOG_E_FULL) (void)verification_expect_retry(part->wait.replica, part->records);
     if (result == LOG_OK || result == LOG_DUPLICATE)
         produce_appended(part, result, &appended);
     else if (result == LOG_LATER || result == LOG_E_BUSY)
@@ -416,7 +431,7 @@ static void fail_stalled(struct node *node)
         list_append(&node->produces->stalled, link);
         list_foreach (queued, &replica->opening) {
             struct produce_part *part = container_of(queued, struct produce_part, opening);
-            if (part->produce->acks == 0 || !verification_expect_retry(replica, part->records))
+            if (part->produce->acks == 0 || !produce_expect_retry(part, KAFKA_KAFKA_STORAGE_ERROR))
                 continue;
             produce_fail(part, KAFKA_KAFKA_STORAGE_ERROR);
             produce_part_changed(part);

@@ -19,14 +19,12 @@ struct entry_key {
     uint8_t producer_id[8];
 };
 
-/* A producer that has begun to write a transaction to a partition, or whose first batch for it was
- * refused. */
+/* A producer that has begun to write a transaction to a partition. */
 struct entry {
     struct map_node node;
     struct list link;
     struct entry_key key;
-    int32_t lowest_sequence;      /* In `epoch`. */
-    int32_t refused_leader_epoch; /* Of verification_expect_retry(). */
+    int32_t lowest_sequence; /* In `epoch`. */
     int16_t epoch;
     bool adds; /* The producer uses transaction version 2 in `epoch`. */
     uint64_t token;
@@ -41,8 +39,7 @@ struct verifications {
     struct map entries;
     struct list by_age;
     uint64_t token_last;
-    int64_t retries_until_ms; /* No retry of a first batch is expected after this time. */
-    uint32_t config_changes;  /* When `enabled` was read. */
+    uint32_t config_changes; /* When `enabled` was read. */
     bool enabled;
 };
 
@@ -120,7 +117,6 @@ static struct entry *entry_use(struct verifications *all,
         entry->key = key_of(replica, producer_id);
         entry->node.key = view_of(&entry->key, sizeof(entry->key));
         entry->epoch = -1;
-        entry->refused_leader_epoch = -1;
         entry->token = ++all->token_last;
         if (!map_insert(&all->entries, &entry->node))
             return mem_put(all->entries.mem, entry, sizeof(*entry));
@@ -235,68 +231,6 @@ int16_t verification_admit(const struct verification_guard *guard, struct replic
     return standing == PRODUCER_UNKNOWN && guard->sequence > first
                ? KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER
                : KAFKA_NONE;
-}
-
-/* ---- idempotent producers without a transaction ---------------------------------------------- */
-
-static bool load_idempotent(struct view records, struct batch_header *header)
-{
-    return batch_header_load(records, header) == RECORD_OK && header->magic == 2 &&
-           header->producer_id >= 0 && !(header->attributes & BATCH_TRANSACTIONAL);
-}
-
-static bool is_unknown(struct replica *replica, const struct batch_header *header)
-{
-    struct transaction_producer producer = {header->producer_id, header->producer_epoch};
-    return standing_of(replica, producer) == PRODUCER_UNKNOWN;
-}
-
-/* NULL: no retry of this producer is expected. Another leader may have appended it. */
-static struct entry *expected_retry(const struct replica *replica,
-                                    struct view records,
-                                    struct batch_header *header)
-{
-    const struct verifications *all = replica->node->produces->verifications;
-    if (all == NULL) return NULL;
-    int64_t now_ms = io_now_ms(replica->node->io);
-    if (now_ms >= all->retries_until_ms || !load_idempotent(records, header)) return NULL;
-    struct entry *entry = entry_find(replica, header->producer_id);
-    bool current = entry != NULL && now_ms - entry->used_ms < ENTRY_IDLE_MS &&
-                   entry->epoch == header->producer_epoch &&
-                   entry->refused_leader_epoch == partition_leader_epoch(replica->state);
-    return current ? entry : NULL;
-}
-
-bool verification_overtakes_retry(struct replica *replica, struct view records)
-{
-    struct batch_header header;
-    const struct entry *entry = expected_retry(replica, records, &header);
-    return entry != NULL && header.base_sequence > entry->lowest_sequence &&
-           is_unknown(replica, &header);
-}
-
-void verification_batch_appended(const struct replica *replica, struct view records)
-{
-    struct batch_header header;
-    struct entry *entry = expected_retry(replica, records, &header);
-    if (entry != NULL) entry_free(replica->node->produces->verifications, entry);
-}
-
-bool verification_expect_retry(struct replica *replica, struct view records)
-{
-    struct batch_header header;
-    if (!replica_leads(replica) || !load_idempotent(records, &header) ||
-        !is_unknown(replica, &header) || verification_overtakes_retry(replica, records))
-        return true;
-    struct verifications *all = state_of(replica->node);
-    struct entry *entry = all == NULL ? NULL : entry_use(all, replica, header.producer_id);
-    if (entry == NULL) return false;
-    all->retries_until_ms = entry->used_ms + ENTRY_IDLE_MS;
-    if (header.producer_epoch < entry->epoch) return true;
-    entry->epoch = header.producer_epoch;
-    entry->lowest_sequence = header.base_sequence;
-    entry->refused_leader_epoch = partition_leader_epoch(replica->state);
-    return true;
 }
 
 /* ---- the call -------------------------------------------------------------------------------- */

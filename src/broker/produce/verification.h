@@ -88,13 +88,3 @@ struct view verification_owner(const struct replica *replica,
 /* Free a shard's state, which is allocated on first use. Accepts NULL. */
 struct verifications;
 void verifications_free(struct verifications *all);
-
-/* The log accepts any sequence number of a producer that it does not know. Call this before a batch
- * gets a retriable error, so that the next one cannot be appended first. False: no memory. */
-bool verification_expect_retry(struct replica *replica, struct view records);
-
-/* Whether such a batch of the same producer must be appended before this one. */
-bool verification_overtakes_retry(struct replica *replica, struct view records);
-
-/* The log has this batch, so it checks the producer's sequence numbers from now on. */
-void verification_batch_appended(const struct replica *replica, struct view records);

@@ -247,11 +247,23 @@ def test_produce_keeps_the_in_flight_limits_of_a_partition_and_of_the_user(optio
         assert 1 <= most_requests_in_flight(done.stderr) <= limit
 
 
+# Only librdkafka retries this error. So the server expects no retry, and stores the next batch, as Kafka 4.4 does after any error (KAFKA-15591).
+UNEXPECTED_RETRY = "BROKER_NOT_AVAILABLE"
+
+
+def test_no_batch_overtakes_a_refused_first_one() -> None:
+    with started("--topic t:1") as server:
+        for _ in range(2):  # Also when the partition has the records of another producer.
+            server.control("add api=Produce error=NOT_LEADER_OR_FOLLOWER delay_ms=300 times=1")
+            server.dohle("produce t -Xbatch.num.messages=1 -Xenable.idempotence=true", "a\nb\n")
+        assert server.dohle("consume t") == "a\nb\n" * 2
+
+
 def test_produce_does_not_count_a_refused_first_batch_as_stored() -> None:
     """On a slow machine, the refusal may come before the second batch is sent. Then the retry succeeds."""
     def overtaken() -> bool:
         with started("--topic t:1") as server:
-            server.control("add api=Produce error=NOT_LEADER_OR_FOLLOWER delay_ms=300 times=1")
+            server.control(f"add api=Produce error={UNEXPECTED_RETRY} delay_ms=300 times=1")
             done = run_dohle("produce", "t", "-Xbatch.num.messages=1", "-Xenable.idempotence=true", "-b", server.address, "--timeout", 60, input="a\nb\n")
             assert (done.returncode, server.dohle("consume t")) in ((0, "a\nb\n"), (1, "b\n"))
             return 'partition 0 of "t"' in done.stderr and "first batch failed" in done.stderr
@@ -265,7 +277,7 @@ def test_plain_produce_sends_refused_first_batches_again() -> None:
 
     def overtaken() -> bool:
         with started("--topic t:1") as server:
-            server.control("add api=Produce error=NOT_LEADER_OR_FOLLOWER delay_ms=100 times=2")
+            server.control(f"add api=Produce error={UNEXPECTED_RETRY} delay_ms=100 times=2")
             done = check_dohle("produce", "t", "-K:", "-Hh=1", "-Xbatch.num.messages=1", "-Xqueue.buffering.max.messages=5", "-b", server.address,
                                "--timeout", 60, input="\n".join(lines))
             assert done.stdout.startswith("22 records")
@@ -277,7 +289,7 @@ def test_plain_produce_sends_refused_first_batches_again() -> None:
 
 def test_one_request_in_flight_keeps_a_refused_first_batch_in_order() -> None:
     with started("--topic t:1") as server:
-        server.control("add api=Produce error=NOT_LEADER_OR_FOLLOWER delay_ms=100 times=1")
+        server.control(f"add api=Produce error={UNEXPECTED_RETRY} delay_ms=100 times=1")
         server.dohle("produce t -Xbatch.num.messages=1 -Xmax.in.flight=1", "a\nb\n")
         assert server.dohle("consume t") == "a\nb\n"
 
