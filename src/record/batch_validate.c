@@ -73,8 +73,11 @@ static enum record_fault check_time(const struct batch_rules *rules,
 
 static enum record_fault check_record(const struct batch_rules *rules,
                                       const struct batch_header *header,
-                                      const struct record_brief *record)
+                                      const struct record_brief *record,
+                                      int32_t index)
 {
+    /* A consumer would commit an offset beyond the batch, and skip later records. */
+    if (record->offset_delta != index) return RECORD_OFFSETS;
     if (rules->compacted && record->key_null) return RECORD_NULL_KEY;
     return check_time(rules, header, record->timestamp_ms);
 }
@@ -84,7 +87,7 @@ static bool run_sound(const struct batch_rules *rules,
                       const struct batch_header *header,
                       const struct record_run *run)
 {
-    if (run->count == 0 || run->min_timestamp_ms < 0) return false;
+    if (run->count == 0 || run->min_timestamp_ms < 0 || !run->in_order) return false;
     if (rules->compacted && run->key_null) return false;
     return check_time(rules, header, run->min_timestamp_ms) == RECORD_OK &&
            check_time(rules, header, run->max_timestamp_ms) == RECORD_OK;
@@ -124,7 +127,6 @@ static bool producer_sound(const struct batch_header *header)
 struct records_seen {
     int32_t count;
     int64_t max_timestamp_ms;
-    bool in_order;
     bool negative; /* A timestamp below -1. */
 };
 
@@ -138,14 +140,13 @@ static bool check_next(struct record_iter *iter,
     struct record_brief record;
     if (!record_next_brief(iter, &record)) return false;
     int32_t index = seen->count++;
-    enum record_fault fault = check_record(rules, &verdict->header, &record);
+    enum record_fault fault = check_record(rules, &verdict->header, &record, index);
     if (UNLIKELY(fault != RECORD_OK)) {
         struct batch_record_error error = {index, fault, record.timestamp_ms};
         note_error(verdict, request, &error);
         return true;
     }
     seen->max_timestamp_ms = MAX(seen->max_timestamp_ms, record.timestamp_ms);
-    seen->in_order &= record.offset_delta == index;
     seen->negative |= record.timestamp_ms < BATCH_NO_TIMESTAMP;
     return true;
 }
@@ -158,7 +159,7 @@ static enum record_fault check_records(struct compress_work *work,
                                        struct batch_verdict *verdict)
 {
     const struct batch_header *header = &verdict->header;
-    struct records_seen seen = {0, BATCH_NO_TIMESTAMP, true, false};
+    struct records_seen seen = {0, BATCH_NO_TIMESTAMP, false};
     struct record_iter iter;
 
     record_iter_begin(&iter, work, header, batch);
@@ -170,7 +171,6 @@ static enum record_fault check_records(struct compress_work *work,
             record_run_take(&iter, &run);
             seen.count += run.count;
             seen.max_timestamp_ms = MAX(seen.max_timestamp_ms, run.max_timestamp_ms);
-            seen.in_order &= run.in_order;
         } else {
             singly = MAX(run.count, 1);
         }
@@ -182,8 +182,6 @@ static enum record_fault check_records(struct compress_work *work,
 
     verdict->max_timestamp_ms = seen.max_timestamp_ms;
     if (verdict->fault != RECORD_OK) return RECORD_OK;
-    bool kept = batch_codec(header) != CODEC_NONE && !verdict->rebuild;
-    if (kept && !seen.in_order) verdict->fault = RECORD_OFFSETS;
     if (verdict->rebuild && !producer_sound(header)) verdict->fault = RECORD_PRODUCER;
     if (verdict->rebuild && seen.negative) verdict->fault = RECORD_TIME_VALUE;
     return RECORD_OK;

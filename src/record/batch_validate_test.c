@@ -120,6 +120,14 @@ static bool excused_payload(const struct judged *want, const struct batch_verdic
     }
 }
 
+/* Kafka 4.4.0 ignores offset deltas, and 4.4.1 refuses wrong ones (commit bfc3a24d744). */
+static bool has_wrong_delta(const struct batch_verdict *got)
+{
+    for (int32_t i = 0; i < got->error_count; i++)
+        if (got->errors[i].fault == RECORD_OFFSETS) return true;
+    return false;
+}
+
 /* Where we are meant to differ from Kafka's answer. */
 static bool excused(const struct judged *want, const struct batch_verdict *got)
 {
@@ -201,6 +209,10 @@ static enum outcome compare(struct test_world *world, const struct judged *want,
         batch_validate(&world->work, &world->request, &want->rules, want->view, &verdict);
     assert_int_equal(fault, verdict.fault);
     int16_t code = record_fault_error(fault);
+    if (has_wrong_delta(&verdict)) {
+        assert_int_not_equal(code, 0);
+        return EXCUSED;
+    }
     if (code == 0 && verdict.rebuild) code = store(world, want, &verdict, text);
     if (code != want->code) {
         if (excused(want, &verdict)) return EXCUSED;

@@ -48,7 +48,7 @@ static const struct {
     [RECORD_MEMORY] = {ERROR_UNKNOWN,           "not enough memory to validate the records"           },
     [RECORD_PRODUCER] = {ERROR_UNKNOWN,
                    "producer id, epoch and transactional flag are inconsistent"                   },
-    [RECORD_OFFSETS] = {ERROR_UNKNOWN,           "the offset deltas of compressed records have gaps"   },
+    [RECORD_OFFSETS] = {ERROR_INVALID_RECORD,    "the offset deltas must be 0, 1, 2 and so on"         },
     [RECORD_NULL_KEY] = {ERROR_INVALID_RECORD,    "records in a compacted topic must have a key"        },
     [RECORD_TIME_RANGE] = {ERROR_INVALID_TIMESTAMP,
                    "the timestamp is too far in the past or future"                               },

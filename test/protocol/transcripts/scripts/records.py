@@ -96,8 +96,7 @@ def script_produce_refused(side):
         "cut": batch()[:-3], "head only": batch()[:61], "cut head": batch()[:30], "few bytes": b"abc", "17 bytes": batch()[:17], "count 0": batch(records=[], count=0, last=0),
         "count -1": batch(count=4294967295 - (1 << 32)), "count too large": batch(count=3, last=2), "count too small": batch(values=(b"a", b"b"), count=1, last=0),
         "count huge": batch(count=2147483647, last=2147483646), "last wrong": batch(values=(b"a", b"b"), last=5), "last small": batch(values=(b"a", b"b"), last=0), "last negative": batch(last=-1),
-        "offset gap": batch(records=[record(offset=0), record(offset=2)], last=2), "offset gap, last matches count": batch(records=[record(offset=0), record(offset=2)], last=1),
-        "offset twice": batch(records=[record(offset=0), record(offset=0)]), "offset from 1": batch(records=[record(offset=1)], last=0), "base 5": batch(base=5), "base -1": batch(base=-1),
+        "offset gap": batch(records=[record(offset=0), record(offset=2)], last=2), "base 5": batch(base=5), "base -1": batch(base=-1),
         "tail": batch(tail=b"xx"), "tail 0": batch(tail=b"\0"), "record too long": batch(records=[record(length=90)]), "record too short": batch(records=[record(length=3)]),
         "record length 0": batch(records=[b"\0"]), "record length negative": batch(records=[b"\1"]), "record extra": batch(records=[record(extra=b"zz")]), "record attributes": batch(records=[record(attributes=7)]),
         "header key null": batch(records=[record(headers=[(None, b"x")])]), "header value null": batch(records=[record(headers=[(b"k", None)])]),
@@ -106,7 +105,7 @@ def script_produce_refused(side):
         "three, the last wrong": batch() + batch() + batch(crc=3), "good and rest": batch() + b"abcdef", "first negative time": batch(first_ms=-1), "first time -2": batch(first_ms=-2), "first time 0": batch(first_ms=0),
         "max time too small": batch(first_ms=1700000000000, max_ms=5), "max time negative": batch(max_ms=-1), "max time too large": batch(max_ms=1800000000000),
         "tomorrow": batch(first_ms=NOW + 7200000 * 10), "in a minute": batch(first_ms=NOW + 60000), "time delta negative": batch(records=[record(ms=-5)]),
-        "gzip": batch(compress="gzip", values=(b"a", b"b")), "gzip not": batch(attributes=1), "gzip count": batch(compress="gzip", count=3, last=2), "gzip offsets": batch(records=[record(offset=0), record(offset=2)], last=1, compress="gzip"),
+        "gzip": batch(compress="gzip", values=(b"a", b"b")), "gzip not": batch(attributes=1), "gzip count": batch(compress="gzip", count=3, last=2),
         "snappy not": batch(attributes=2), "lz4 not": batch(attributes=3), "zstd not": batch(attributes=4), "gzip empty": batch(attributes=1, compress=b""), "gzip tail": batch(compress="gzip", tail=b"x"),
         "message 1": message(), "message 0": message(magic=0), "message and batch": message() + batch(), "batch and message": batch() + message(), "leader epoch": batch(epoch=7),
         "producer without sequence": batch(pid=9, producer_epoch=0), "producer 0 2 batches": batch(pid=9, producer_epoch=0, sequence=0) + batch(pid=9, producer_epoch=0, sequence=1),
@@ -129,7 +128,7 @@ def script_produce_refused(side):
 def script_produce_packed(side):
     """Packed records that stay as they came, and those that another codec of the topic packs anew."""
     made(side, topic("packed"), topic("packed-zstd", Configs=[config("compression.type", "zstd")]), topic("packed-plain", Configs=[config("compression.type", "uncompressed")]),
-         topic("packed-lz4", Configs=[config("compression.type", "lz4")]), topic("packed-snappy", Configs=[config("compression.type", "snappy")]))
+         topic("packed-snappy", Configs=[config("compression.type", "snappy")]))
     for name in ("packed", "packed-snappy", "packed-plain"):
         produce(side, name, batch(values=(b"bare", b"block"), compress="snappy"), tell="a bare block of snappy")
         read(side, name)
@@ -139,12 +138,17 @@ def script_produce_packed(side):
     for version in range(4, 19):
         for name in ("packed", "packed-zstd", "packed-plain"):
             read(side, name, version=version)
-    same = [record(b"%d" % i, offset=0) for i in range(3)]
-    for name in ("packed", "packed-plain", "packed-lz4"):
-        produce(side, name, batch(records=same, last=2), tell="plain, each at offset 0")
-        produce(side, name, batch(records=same, last=2, compress="gzip"), tell="packed, each at offset 0")
-        end_of(side, name)
-        read(side, name)
+
+
+def script_produce_wrong_deltas(side):
+    """Kafka 4.4.0 stores most of these, and 4.4.1 refuses them (commit bfc3a24d744)."""
+    made(side, *(topic(f"deltas-{codec}", Configs=[config("compression.type", codec)]) for codec in ("producer", "uncompressed", "lz4")))
+    for codec in ("producer", "uncompressed", "lz4"):
+        for deltas in ((0, 2), (0, 0, 0), (1,)):
+            for compress in (None, "gzip"):
+                data = batch(records=[record(offset=delta) for delta in deltas], last=len(deltas) - 1, compress=compress)
+                answer = produce(side, f"deltas-{codec}", data, tell=f"deltas {deltas} {compress}")
+                assert (answer["Responses"][0]["PartitionResponses"][0]["ErrorCode"] == 87) == (side.name != "Kafka"), answer
 
 
 def script_produce_configured(side):
