@@ -1,11 +1,11 @@
 /* time_query.c - see time_query.h.
  *
  * A query opens the log, loads the segments' largest timestamps, picks a segment, loads its
- * indexes, and scans it: briefly in the page cache, and then in a job. As in Kafka, only the first
- * segment whose largest timestamp is at least the requested one is searched. The exception is a
- * segment that has this timestamp in a batch without records, as a restore writes for a gap. A
- * segment without timestamps, as in magic 0, is passed over: Kafka takes its file's time, and then
- * finds nothing. */
+ * indexes, and scans it: briefly in the page cache, and then in a job. It picks the first segment
+ * whose largest timestamp is at least the requested one. The search goes on in later segments if
+ * that timestamp may be below the log start offset (KAFKA-21317), or in a batch without records, as
+ * a restore writes for a gap. A segment without timestamps, as in magic 0, is passed over: Kafka
+ * takes its file's time, and then finds nothing. */
 #include "log/partition/time_query.h"
 
 #include <errno.h>
@@ -22,6 +22,7 @@
 
 struct query_work {
     struct log_query *query;
+    int64_t timestamp_ms;  /* The query's, until a search for the largest one starts again. */
     struct log_file *file; /* Held. */
     struct memory_share memory;
     struct log_watch watch; /* While an index is being loaded. */
@@ -34,10 +35,12 @@ struct query_work {
     int64_t expect_ms;           /* That entry's timestamp. */
     int64_t start;               /* The log start offset. */
     int64_t max_timestamp_ms;    /* Of the segment, for LOG_MAX_TIMESTAMP. */
+    int64_t kept_max_ms;         /* The same among the scanned records from `start` on. */
     int64_t searched_end;        /* The segments up to this offset have no match. */
     /* The next segment may have the match: a batch has a matching maximum timestamp but no such
      * record, or was restored empty and without a timestamp. */
     bool searches_on;
+    bool partly_deleted; /* The segment begins below `start`. */
     bool watching;
     bool over_budget;
     bool cached;     /* The scan runs on the event loop. Only a match counts. */
@@ -78,15 +81,49 @@ static void query_done(struct log_query *query, int result)
 
 /* ---- the scan -------------------------------------------------------------------------------- */
 
+/* Whether the batch may have both deleted and other records. A compressed message of magic 0 or 1
+ * does not state its first offset. */
+static bool batch_has_start(const struct batch_header *header, int64_t start)
+{
+    return batch_last_offset(header) >= start &&
+           (header->base_offset < start ||
+            (header->magic < 2 && batch_codec(header) != CODEC_NONE));
+}
+
+/* The largest timestamp from the log start offset on, of a batch that has no `above_ms` there. */
+static enum record_fault find_kept_max(struct query_work *work,
+                                       struct compress_work *compress,
+                                       struct view batch,
+                                       int64_t above_ms)
+{
+    while (work->kept_max_ms + 1 < above_ms) {
+        int64_t middle_ms = work->kept_max_ms + 1 + (above_ms - (work->kept_max_ms + 1)) / 2;
+        struct record_spot spot = {-1, -1};
+        enum record_fault fault =
+            record_look_up_time(compress, batch, middle_ms, work->start, &spot);
+        if (fault != RECORD_OK) return fault;
+        if (spot.offset < 0)
+            above_ms = middle_ms;
+        else
+            work->kept_max_ms = MIN(MAX(spot.timestamp_ms, middle_ms), above_ms - 1);
+    }
+    return RECORD_OK;
+}
+
 static int query_search_batch(struct log_query *query,
                               struct scan *scan,
                               struct compress_work *compress)
 {
     struct query_work *work = query->work;
-    bool latest = query->timestamp_ms == LOG_MAX_TIMESTAMP;
-    int64_t wanted = latest ? work->max_timestamp_ms : query->timestamp_ms;
+    bool latest = work->timestamp_ms == LOG_MAX_TIMESTAMP;
+    int64_t wanted = latest ? work->max_timestamp_ms : work->timestamp_ms;
     work->searches_on |= scan->header.record_count == 0 && scan->header.max_timestamp < -1;
-    if (scan->header.max_timestamp < wanted) return LOG_NOT_FOUND;
+    bool has_start = latest && work->partly_deleted && batch_has_start(&scan->header, work->start);
+    if (scan->header.max_timestamp < wanted && !has_start) {
+        if (scan->header.record_count != 0 && batch_last_offset(&scan->header) >= work->start)
+            work->kept_max_ms = MAX(work->kept_max_ms, scan->header.max_timestamp);
+        return LOG_NOT_FOUND;
+    }
     work->searches_on |=
         scan->header.magic == 2 && scan->header.record_count == 0 && scan->header.producer_id < 0;
     if (batch_last_offset(&scan->header) < work->start) return LOG_NOT_FOUND;
@@ -97,8 +134,10 @@ static int query_search_batch(struct log_query *query,
 
     struct record_spot spot = {-1, -1};
     enum record_fault fault =
-        latest ? record_find_latest(compress, batch, &spot)
-               : record_look_up_time(compress, batch, wanted, work->start, &spot);
+        latest && !has_start ? record_find_latest(compress, batch, &spot)
+                             : record_look_up_time(compress, batch, wanted, work->start, &spot);
+    if (fault == RECORD_OK && spot.offset < 0 && has_start)
+        fault = find_kept_max(work, compress, batch, wanted);
     if (fault == RECORD_MEMORY) return LOG_E_MEMORY;
     if (fault != RECORD_OK) return LOG_E_DAMAGED;
     work->searches_on |=
@@ -131,6 +170,7 @@ static int64_t query_run(struct io *io, void *argument)
     compress_work_init(&compress, &work->memory.mem);
     compress_work_budget(&compress, work->budget);
     int64_t expect_offset = work->expect_offset;
+    work->kept_max_ms = BATCH_NO_TIMESTAMP;
     scan_seek(&scan, work->file->file, work->from_bytes, end_bytes);
     struct scan_offsets offsets = work->offsets;
     offsets.indexed = work->from_offset;
@@ -190,6 +230,25 @@ static void query_scanned(struct log_query *query, int result)
 
 static void query_step(struct log_query *query);
 
+/* After a segment without a match. If its largest timestamp was sought and is deleted, the query
+ * becomes one for the largest timestamp that is left in the log. */
+static bool query_continues(const struct log_query *query)
+{
+    struct query_work *work = query->work;
+    if (!work->partly_deleted) return work->searches_on;
+    if (work->timestamp_ms != LOG_MAX_TIMESTAMP) return true;
+    int64_t largest_ms = work->kept_max_ms;
+    for (uint32_t i = 0; i < query->log->segment_count; i++) {
+        const struct segment *segment = query->log->segments[i];
+        if (segment->base >= work->searched_end && segment->written_bytes > 0)
+            largest_ms = MAX(largest_ms, segment->max_time.max_timestamp_ms);
+    }
+    if (largest_ms < 0) return false;
+    work->timestamp_ms = largest_ms;
+    work->searched_end = 0;
+    return true;
+}
+
 static void query_ran(struct io_op *op)
 {
     struct log_query *query = container_of(op, struct log_query, op);
@@ -202,8 +261,8 @@ static void query_ran(struct io_op *op)
         return;
     }
     query->log->logs->in_flight--;
-    if (op->result == LOG_NOT_FOUND && work->searches_on && log_is_readable(query->log) &&
-        !query->log->logs->stopping) {
+    if (op->result == LOG_NOT_FOUND && log_is_readable(query->log) && !query->log->logs->stopping &&
+        query_continues(query)) {
         log_file_release(work->file);
         work->file = NULL;
         work->searches_on = false;
@@ -222,17 +281,17 @@ static struct segment *query_segment(const struct log_query *query)
     struct segment *best = NULL;
     for (uint32_t i = 0; i < log->segment_count; i++) {
         struct segment *segment = log->segments[i];
-        if (segment->written_bytes == 0 ||
+        if (segment->written_bytes == 0 || segment->written_end <= log->start ||
             (work->searched_end > 0 && segment->written_end <= work->searched_end))
             continue;
-        if (query->timestamp_ms == LOG_MAX_TIMESTAMP) {
+        if (work->timestamp_ms == LOG_MAX_TIMESTAMP) {
             if (work->searched_end > 0 &&
                 segment->max_time.max_timestamp_ms < work->max_timestamp_ms)
                 continue; /* The skipped segments may have a record with a larger timestamp. */
             if (best == NULL ||
                 segment->max_time.max_timestamp_ms > best->max_time.max_timestamp_ms)
                 best = segment;
-        } else if (segment->max_time.max_timestamp_ms >= query->timestamp_ms) {
+        } else if (segment->max_time.max_timestamp_ms >= work->timestamp_ms) {
             return segment;
         }
     }
@@ -246,13 +305,13 @@ static int query_from(const struct log_query *query, struct segment *segment)
     int64_t offset = query->log->start;
     struct index_time time;
     const struct index *index;
-    int result = index_search(segment, INDEX_BY_TIME, query->timestamp_ms, &index);
+    int result = index_search(segment, INDEX_BY_TIME, work->timestamp_ms, &index);
     if (result != LOG_OK) return result;
     work->expect_offset = work->from_offset = -1;
     work->from_bytes = 0;
-    if (query->timestamp_ms == LOG_MAX_TIMESTAMP) {
-        offset = segment->max_time.max_offset;
-    } else if (index_floor_time(index, query->timestamp_ms, &time) &&
+    if (work->timestamp_ms == LOG_MAX_TIMESTAMP) {
+        offset = MAX(offset, segment->max_time.max_offset);
+    } else if (index_floor_time(index, work->timestamp_ms, &time) &&
                segment->base + time.relative >= offset) {
         offset = work->expect_offset = segment->base + time.relative;
         work->expect_ms = time.timestamp_ms;
@@ -315,6 +374,7 @@ static void query_step(struct log_query *query)
     work->offsets = (struct scan_offsets){segment->base, segment->written_end, -1, 0};
     work->trusts_epochs = segment->epochs == SEGMENT_EPOCHS_AGREE;
     work->start = log->start;
+    work->partly_deleted = segment->base < log->start;
     work->searched_end = segment->written_end;
     work->max_timestamp_ms = segment->max_time.max_timestamp_ms;
     memory_share(&work->memory, log->logs->mem, 0);
@@ -339,6 +399,7 @@ void log_query_start(struct log_query *query)
     list_init(&query->link);
     if (work != NULL) {
         work->query = query;
+        work->timestamp_ms = query->timestamp_ms;
         log->holds++;
     }
     list_append(&log->queries, &query->link); /* `done` is never called from here. */

@@ -16,13 +16,13 @@ from dohle import Node, check_dohle, until
 from nodes import Cluster
 from support import SMALL, TRANSACTIONAL, backup, contents, log, mirror, new_archive, offset, restore, write
 from tier_stores import folder_store
-from topic_calls import errors_of
+from topic_calls import delete_records, errors_of
 from topic_client import ask, create, delete, fetch, list_offsets, try_produce
 
 LONG_MAX, INT_MAX = 2**63 - 1, 2**31 - 1
 GZIP, APPEND_TIME, DELETE_HORIZON = 1, 0x08, 0x40
 MAX_TIMESTAMP, EARLIEST, EARLIEST_LOCAL = -3, -2, -4
-CORRUPT_MESSAGE = 2
+CORRUPT_MESSAGE, INVALID_RECORD = 2, 87
 NOW = int(time.time() * 1000)
 SETTINGS = {**SMALL, "offsets.topic.replication.factor": 1, "log.cleaner.backoff.ms": 50, "log.initial.task.delay.ms": 0,
             "log.retention.check.interval.ms": 50, "producer.id.expiration.check.interval.ms": 50,
@@ -40,7 +40,7 @@ def with_deltas(*deltas):
     return [record(b"v", b"key%d" % i, delta) for i, delta in enumerate(deltas)]
 
 
-# Kafka acknowledges these, and so does a node with full validation.
+# Kafka 4.4.0 and earlier releases have stored these. Now they need dohle.produce.validation=header.
 WRONG_OFFSETS = {
     "repeated deltas": odd(*with_deltas(0, 0, 0)),
     "falling deltas": odd(*with_deltas(2, 1, 0)),
@@ -48,6 +48,7 @@ WRONG_OFFSETS = {
     "deltas from one": odd(*with_deltas(1, 2)),
     "a huge delta": odd(*with_deltas(0, INT_MAX)),
 }
+# Kafka acknowledges these, and so does a node with full validation.
 ODD_FIELDS = {
     "the largest timestamp": odd(first_ms=LONG_MAX, pid=1, producer_epoch=0, sequence=0),
     "the smallest timestamp": odd(first_ms=-2**63, pid=2, producer_epoch=0, sequence=0),
@@ -124,8 +125,8 @@ def bodies(server, topic):
 
 
 @pytest.mark.parametrize("settings, configs, kinds", [
-    (SETTINGS, {}, {**ODD_FIELDS, **WRONG_OFFSETS}),
-    (SETTINGS, {"message.timestamp.type": "LogAppendTime"}, WRONG_OFFSETS),
+    (SETTINGS, {}, ODD_FIELDS),
+    (HEADER_ONLY, {"message.timestamp.type": "LogAppendTime"}, WRONG_OFFSETS),
     (HEADER_ONLY, {}, ACKNOWLEDGED),
 ], ids=["full", "append_time", "header"])
 def test_acknowledged_batches_are_compacted_checked_and_recovered(settings, configs, kinds):
@@ -141,6 +142,17 @@ def test_acknowledged_batches_are_compacted_checked_and_recovered(settings, conf
         assert contents(node, "t")[-2:] == before
         assert node.stop() == 0
         assert len(notes_of_log_check(node.directory)) == len(malformed)
+
+
+def test_wrong_offset_deltas_are_refused():
+    """As from Kafka 4.4.1 on. A consumer would commit beyond such a batch, and skip the records of other producers."""
+    with Node(SETTINGS) as node:
+        for codec in ("producer", "lz4"):
+            create(node, codec, configs={"compression.type": codec})
+            for data in (*WRONG_OFFSETS.values(), MALFORMED["compressed with repeated deltas"]):
+                assert [result["ErrorCode"] for result in try_produce(node, codec, data)] == [INVALID_RECORD]
+            (result,) = try_produce(node, codec, odd(*with_deltas(*range(50), 500, *range(51, 100))))
+            assert ([error["BatchIndex"] for error in result["RecordErrors"]], offset(node, codec)) == ([50], 0)
 
 
 def test_stored_batches_are_loaded_scrubbed_moved_and_compacted():
@@ -192,6 +204,23 @@ def test_followers():
         stored = contents(cluster[2], "t")
         cluster[2].stop()
         assert contents(cluster[1], "t") == stored
+
+
+@pytest.mark.parametrize("configs", [{}, ONE_BATCH_PER_SEGMENT], ids=["one_segment", "many_segments"])
+def test_lookups_by_timestamp_ignore_deleted_records(configs):
+    """KAFKA-21317. Each deletion leaves a segment whose largest timestamp may be gone."""
+    groups = [(90, 10, 80, 20), (70, 5, 30, 60), (40, 65, 1, 2), (50, 3, 7, 7)]
+    times = [ms for group in groups for ms in group]
+    with Node(SETTINGS) as node:
+        create(node, "t", configs=configs)
+        produce(node, "t", {group: odd(*(record(offset=i, ms=ms) for i, ms in enumerate(group)), max_ms=NOW + max(group), compress="gzip" if n % 2 else None)
+                            for n, group in enumerate(groups)})
+        for start in range(len(times) + 1):
+            assert not errors_of(ask(node, *delete_records("t", [0], start)))
+            for wanted in (*times, MAX_TIMESTAMP):
+                least = max(times[start:], default=0) if wanted == MAX_TIMESTAMP else wanted
+                expected = next((at for at in range(start, len(times)) if times[at] >= least), -1)
+                assert list_offsets(node, "t", timestamp=wanted if wanted < 0 else NOW + wanted) == [(0, expected)], (start, wanted)
 
 
 @pytest.mark.parametrize("tiered", [False, True], ids=["local", "tiered"])
