@@ -309,16 +309,18 @@ static void take_offset(struct health_broker *broker,
     if (led->committed || led->error != KAFKA_NONE) return;
     /* A new leader has not committed its log yet. */
     if (in->error_code == KAFKA_OFFSET_NOT_AVAILABLE) return;
+    bool as_broker = broker->request.replica_id != CONSUMER_ID;
+    if (as_broker && in->error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED) return;
     led->error = in->error_code;
-    if (broker->request.replica_id != CONSUMER_ID)
+    if (as_broker)
         led->log_end = in->offset;
     else
         led->committed = led->error == KAFKA_NONE && in->offset >= led->log_end;
     broker->uncommitted -= led->committed || led->error != KAFKA_NONE;
 }
 
-/* A consumer is told the high watermark, and a broker the log end offset. Dohle takes a user
- * without ClusterAction for a consumer, so that only errors show. */
+/* A consumer is told the high watermark, and a broker the log end offset. A user without
+ * ClusterAction gets only the former, so that only errors show. */
 static void start_offsets(struct health *health, struct health_broker *broker, int32_t replica_id)
 {
     struct talk_question question = {&wire_list_offsets_request, &broker->request, 7, NULL};
@@ -415,7 +417,8 @@ void cluster_health_brokers_sample(struct health *health)
         return;
     }
     bool restricted = health->only_broker < 0 && coverage_may_be_restricted(talk);
-    if (restricted && coverage_lacks_cluster_action(talk))
+    bool as_consumer = restricted && coverage_lacks_cluster_action(talk);
+    if (as_consumer)
         coverage_add_gap(
             &health->coverage,
             "stalled partitions, because this user lacks the ClusterAction permission");
@@ -430,7 +433,7 @@ void cluster_health_brokers_sample(struct health *health)
         if (!list_partitions(talk, broker))
             cluster_health_problem(health, HEALTH_NODE,
                                    "the partitions of broker %d were not checked", broker->id);
-        start_offsets(health, broker, broker->id);
+        start_offsets(health, broker, as_consumer ? CONSUMER_ID : broker->id);
     }
     for (int32_t i = 0; i < health->broker_count; i++)
         take_offsets(health, &health->brokers[i]);

@@ -16,6 +16,7 @@
 #include "log/log_remote.h"
 
 #define LIST_OFFSETS_WAIT_MS 30000 /* Kafka's default request.timeout.ms. */
+#define CONSUMER_REPLICA_ID  (-1)
 #define DEBUGGING_REPLICA_ID (-2)
 
 enum offset_place {
@@ -46,14 +47,11 @@ static bool listed_for_debugging(const struct listed *item)
     return in->replica_id == DEBUGGING_REPLICA_ID;
 }
 
-/* Brokers and debugging tools see the log end offset. Kafka trusts any id but -1; here the client
- * must also be allowed to act as a broker. */
+/* Brokers and debugging tools see the log end offset. */
 static bool listed_for_broker(const struct listed *item)
 {
-    const struct request *request = item->base.request;
-    const struct list_offsets_request *in = request->message;
-    return (in->replica_id >= 0 || listed_for_debugging(item)) &&
-           auth_probe(request, AUTH_CLUSTER_ACTION, AUTH_CLUSTER, AUTH_CLUSTER_NAME);
+    const struct list_offsets_request *in = item->base.request->message;
+    return in->replica_id >= 0 || listed_for_debugging(item);
 }
 
 /* What this reader may see. */
@@ -78,7 +76,7 @@ static int16_t listed_supported(int16_t version, int64_t timestamp)
 static enum replica_step listed_at_end(struct listed *item)
 {
     const struct replica *replica = item->base.wait.replica;
-    if (!replica->replicated || listed_for_debugging(item) || listed_for_broker(item) ||
+    if (!replica->replicated || listed_for_broker(item) ||
         log_high_watermark(replica->log) >= partition_leader_epoch_start(replica->state))
         return REPLICA_STEP_DONE;
     item->out->offset = item->out->leader_epoch = -1;
@@ -371,6 +369,14 @@ static int32_t start_topic(struct request *request, void *response, void *state,
     return count;
 }
 
+static bool may_list(struct request *request, struct view topic)
+{
+    const struct list_offsets_request *in = request->message;
+    return in->replica_id == CONSUMER_REPLICA_ID
+               ? auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC, topic)
+               : auth_is_broker(request);
+}
+
 static int16_t listed_locate(struct replica_item *base,
                              void *state,
                              int32_t p,
@@ -392,8 +398,7 @@ static int16_t listed_locate(struct replica_item *base,
     item->timestamp = in->timestamp;
     item->old_max = in->max_num_offsets;
     base->needs_sync = in->timestamp >= OFFSET_LATEST || in->timestamp == OFFSET_MAX_TIMESTAMP;
-    if (!auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC, topic->in->name))
-        return KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    if (!may_list(request, topic->in->name)) return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     if (duplicate) return KAFKA_INVALID_REQUEST;
     int16_t error = listed_supported(request->version, in->timestamp);
     if (error != KAFKA_NONE) return error;
