@@ -38,10 +38,15 @@ static void commit_draft(struct group_share_change *change,
 {
     struct share_group_state_partition_metadata_value value = share_draft_value(&change->draft);
     enum kafka_error error = KAFKA_COORDINATOR_NOT_AVAILABLE;
+    struct groups *groups = group_coordinator_groups(change->part);
     if (!change->arena.failed &&
-        share_group_put_partitions(group_coordinator_groups(change->part), &change->step,
-                                   change->bulk.group, &value))
-        error = coordinator_commit(change->part, &change->step);
+        share_group_put_partitions(groups, &change->step, change->bulk.group, &value)) {
+        if (change->needs_epoch)
+            change->bulk.state_epoch =
+                share_group_put_next_epoch(groups, &change->step, change->bulk.group);
+        change->needs_epoch = false;
+        if (!change->arena.failed) error = coordinator_commit(change->part, &change->step);
+    }
     change->hold.done = then;
     if (error == KAFKA_NONE)
         coordinator_hold(change->part, &change->hold);

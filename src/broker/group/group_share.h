@@ -21,6 +21,8 @@ struct group_share_change {
     struct share_group_info info;
     bool exists;
     struct share_draft draft;
+    bool needs_epoch; /* Set for a reset. Its new group epoch fences the earlier ones (KAFKA-20910).
+                       */
 
     /* Private. */
     struct arena arena;

@@ -121,6 +121,7 @@ void handle_alter_share_group_offsets(struct shard *shard, struct request *reque
         broker_array(request, (size_t)in->topics.count, sizeof(*out->responses.items));
     for (int32_t t = 0; out->responses.items != NULL && t < in->topics.count; t++)
         alter(change, &in->topics.items[t], &out->responses.items[out->responses.count++]);
+    change->needs_epoch = change->bulk.count > 0;
     group_share_start(change, request->arena.failed ? KAFKA_COORDINATOR_NOT_AVAILABLE : KAFKA_NONE);
 }
 

@@ -366,11 +366,11 @@ static void decide_existing(const struct share_states *all,
     }
 }
 
-/* A delayed retry of the first initialization must not erase what a leader has written since. */
+/* A delayed retry must not erase what a leader has written since (KAFKA-21516). An older group
+ * coordinator resets without a new epoch, but members that have used the state have raised it. */
 static bool is_late_duplicate(const struct entry *entry, const struct share_state *in)
 {
-    return entry != NULL && entry->used && in->start_offset == -1 &&
-           in->state_epoch == entry->now.state_epoch;
+    return entry != NULL && entry->used && in->state_epoch == entry->now.state_epoch;
 }
 
 struct share_state share_states_decide(struct share_states *all,

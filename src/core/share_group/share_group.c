@@ -427,6 +427,18 @@ bool share_group_put_partitions(struct groups *groups,
     return !step->arena->failed;
 }
 
+int32_t share_group_put_next_epoch(const struct groups *groups, struct step *step, struct view id)
+{
+    struct engine_group fresh = {
+        .type = &share_group_type, .base.id = id, .base.epoch = ENGINE_EPOCH_FIRST};
+    const struct engine_group *group = engine_group_find(groups, &share_group_type, id);
+    if (group == NULL) group = &fresh;
+    group_value value = {.epoch = engine_group_next_epoch(group),
+                         .metadata_hash = group->metadata_hash};
+    engine_record_put(group, step, ENGINE_GROUP, VIEW_NULL, &value);
+    return value.epoch;
+}
+
 /* ---- ShareGroupDescribe ---------------------------------------------------------------------- */
 
 static void describe_member(const struct engine_member *member,

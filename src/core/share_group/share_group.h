@@ -45,6 +45,10 @@ MUST_USE bool share_group_put_partitions(
     struct view id,
     const struct share_group_state_partition_metadata_value *value);
 
+/* After share_group_put_partitions(): add a record with the group's next epoch, and return that.
+ * Check step->arena->failed. */
+int32_t share_group_put_next_epoch(const struct groups *groups, struct step *step, struct view id);
+
 /* Describe out->group_id, except for the authorized operations, in `arena`. False: no memory. */
 MUST_USE bool share_group_describe(const struct groups *groups,
                                    struct arena *arena,

@@ -49,8 +49,8 @@ class Server:
 
 
 class History:
-    def __init__(self, server, seed, assignor="range"):
-        self.assignor = assignor
+    def __init__(self, server, seed, assignor="range", alters_share_offsets=True):
+        self.assignor, self.alters_share_offsets = assignor, alters_share_offsets
         self.server, self.ask, self.random, self.prefix = server, server.ask, random.Random(seed), f"s{seed}"
         self.topics = [f"{self.prefix}-{name}" for name in "xyz"]
         self.partitions, self.created = {}, 0
@@ -192,6 +192,7 @@ class History:
 
     def reset_share_offsets(self):
         topic, deletes, offset = self.random.choice(self.topics), self.random.random() < 0.5, self.random.randrange(100)
+        deletes |= not self.alters_share_offsets
         if self.random.random() < 0.7:
             self.leave_all("share")
         if deletes:
