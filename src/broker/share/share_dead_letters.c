@@ -101,7 +101,66 @@ struct builder {
     int32_t count; /* Letters, including omitted ones. */
     int32_t record_count;
     bool full;
+    bool out_of_memory;
 };
+
+static size_t header_array_bytes(const struct record *source, const struct record_input *own)
+{
+    return ((size_t)source->header_count + (size_t)own->header_count) *
+           sizeof(struct record_header);
+}
+
+/* Put the headers of `source` before the letter's own, without those that an earlier dead letter
+ * has left under the same names. The caller frees the array. NULL: no memory. */
+static struct record_header *join_headers(struct mem *mem,
+                                          const struct record *source,
+                                          const struct record_input *own,
+                                          int32_t *count)
+{
+    struct record_header *all = mem_take(mem, header_array_bytes(source, own)), next;
+    if (all == NULL) return NULL;
+    *count = 0;
+    for (uint32_t at = 0; record_header_next(source, &at, &next);) {
+        bool replaced = false;
+        for (int32_t i = 0; i < own->header_count; i++)
+            replaced |= view_equal(next.key, own->headers[i].key);
+        if (!replaced) all[(*count)++] = next;
+    }
+    for (int32_t i = 0; i < own->header_count; i++)
+        all[(*count)++] = own->headers[i];
+    return all;
+}
+
+/* Add `whole`, or `bare` if that is too large for the topic, or leave both to the next batch. */
+static void add_record(struct builder *b,
+                       const struct record_input *whole,
+                       const struct record_input *bare)
+{
+    int64_t bytes =
+        (int64_t)batch_build_size(&b->batch) + batch_build_record_size(whole, b->record_count, 0);
+    b->full = b->record_count > 0 && bytes > MIN(b->job->bytes_max, BATCH_BYTES);
+    if (b->full) return;
+    batch_build_add(&b->batch, bytes > b->job->bytes_max ? bare : whole);
+    b->record_count++;
+    b->full = ++b->count == b->job->count;
+}
+
+static void add_copy(struct builder *b,
+                     const struct record *source,
+                     const struct record_input *bare)
+{
+    struct mem *mem = b->job->partition->node->mem;
+    struct record_input whole = {
+        .timestamp_ms = bare->timestamp_ms, .key = source->key, .value = source->value};
+    struct record_header *headers = join_headers(mem, source, bare, &whole.header_count);
+    if (headers == NULL) {
+        b->full = b->out_of_memory = true;
+        return;
+    }
+    whole.headers = headers;
+    add_record(b, &whole, bare);
+    mem_put(mem, headers, header_array_bytes(source, bare));
+}
 
 /* Add the next letter. `source` is NULL if its record is not copied. */
 static void add_letter(struct builder *b, const struct record *source)
@@ -126,22 +185,18 @@ static void add_letter(struct builder *b, const struct record *source)
         {VIEW("__dlq.errors.delivery.count"), view_of_string(deliveries)          },
         {VIEW("__dlq.errors.message"),        cause                               },
     };
-    if (b->job->contents[b->count] != LETTER_WHOLE) source = NULL;
-    struct record_input record = {
+    struct record_input bare = {
         .timestamp_ms = b->job->wall_ms,
-        .key = source != NULL ? source->key : VIEW_NULL,
-        .value = source != NULL ? source->value : VIEW_NULL,
+        .key = VIEW_NULL,
+        .value = VIEW_NULL,
         .headers = headers,
         .header_count = ARRAY_SIZE(headers),
     };
-    int64_t bytes =
-        (int64_t)batch_build_size(&b->batch) + batch_build_record_size(&record, b->record_count, 0);
-    b->full = b->record_count > 0 && bytes > MIN(b->job->bytes_max, BATCH_BYTES);
-    if (b->full) return;
-    if (bytes > b->job->bytes_max) record.key = record.value = VIEW_NULL;
-    batch_build_add(&b->batch, &record);
-    b->record_count++;
-    b->full = ++b->count == b->job->count;
+    if (source != NULL && b->job->contents[b->count] == LETTER_WHOLE &&
+        source->header_bytes.size <= b->job->bytes_max)
+        add_copy(b, source, &bare);
+    else
+        add_record(b, &bare, &bare);
 }
 
 static bool wants(const struct builder *b, int64_t offset_max)
@@ -149,7 +204,7 @@ static bool wants(const struct builder *b, int64_t offset_max)
     return !b->full && b->job->letters[b->count].offset <= offset_max;
 }
 
-/* False: no memory or budget. Unreadable records get letters without key and value. */
+/* False: no memory or budget. Unreadable records get letters without a copy. */
 static bool copy_batch(struct builder *b, const struct batch_header *header, struct view bytes)
 {
     struct record_iter iter;
@@ -184,7 +239,7 @@ static struct buf *build(struct share_dead_letters *job, struct view source, uin
     }
     while (wants(&b, b.record_count > 0 ? covered : INT64_MAX))
         add_letter(&b, NULL);
-    if (batch_build_finish(&b.batch, -1, &bytes) == RECORD_OK && copied)
+    if (batch_build_finish(&b.batch, -1, &bytes) == RECORD_OK && copied && !b.out_of_memory)
         buf = buf_new(node->mem, bytes.size);
     if (buf != NULL) memcpy(buf->data, bytes.data, bytes.size);
     sink_free(&sink);
