@@ -8,11 +8,12 @@
 #include "core/fetch_wait.h"
 #include "core/share/share_window.h"
 
-/* The node's share sessions. A member may use its session from a connection of any shard. */
+/* The node's share sessions. A member's new connection, on any shard, replaces its session. */
 struct share_sessions {
     pthread_mutex_t lock;
     struct map by_member, by_connection, groups;
-    uint64_t seed; /* Constant; hashes member ids. */
+    uint64_t seed;                  /* Constant; hashes member ids. */
+    uint64_t size_bytes, bytes_max; /* Of all sessions. */
 };
 
 /* One for each shard. */
@@ -106,7 +107,8 @@ struct share_work {
     uint64_t member;
     struct share_item *items; /* Sorted by key. */
     uint32_t item_count;
-    uint32_t rotation; /* Grows with each fetch of the session, so that partitions take turns. */
+    struct share_key served; /* See share_session_served(). */
+    uint32_t rotation;       /* The item after that one, with which this fetch begins. */
     enum share_phase phase;
     struct fetch_wait wait;
     int64_t max_bytes;
@@ -160,6 +162,9 @@ MUST_USE enum kafka_error share_session_use(struct share_work *work, struct shar
 /* Set `*keys` as share_session_use() would for a ShareFetch, but leave the session as it is. False:
  * there is no session. */
 MUST_USE bool share_session_preview(struct share_work *work, struct share_keys *keys);
+
+/* This is the first partition that the request has acquired records of. */
+void share_session_served(const struct share_work *work, struct share_key key);
 
 /* Close the request's session and release the member's records. */
 void share_session_close(const struct share_work *work);

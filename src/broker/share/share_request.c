@@ -112,6 +112,18 @@ static uint64_t next_phase(struct share_work *work)
     return shards;
 }
 
+/* The partition that had the first choice of the limits comes last in the next fetch. Requests that
+ * acquire nothing leave the order alone, so no pattern of requests can skip a partition's turn. */
+static void end_turn(const struct share_work *work)
+{
+    for (uint64_t i = 0; work->records > 0 && i < work->item_count; i++) {
+        const struct share_item *item = &work->items[(work->rotation + i) % work->item_count];
+        if (item->out.acquired_records.count <= 0) continue;
+        share_session_served(work, item->key);
+        return;
+    }
+}
+
 static void run_phases(struct share_work *work, uint64_t shards)
 {
     const struct shard *home = work->request->shard;
@@ -127,6 +139,7 @@ static void run_phases(struct share_work *work, uint64_t shards)
             request_applied(work->request);
         if (--work->pending > 0) return;
     }
+    end_turn(work);
     if (work->in->share_session_epoch == -1) share_session_close(work);
     share_respond(work);
 }
@@ -265,6 +278,14 @@ static void add_session_items(struct share_work *work, struct share_keys keys)
     work->item_count = count;
 }
 
+static uint32_t position_after(const struct share_work *work, struct share_key key)
+{
+    uint32_t at = 0;
+    while (at < work->item_count && share_key_compare(&work->items[at].key, &key) <= 0)
+        at++;
+    return at;
+}
+
 static void validate_item(const struct share_work *work, struct share_item *item)
 {
     const struct node *node = node_of(work->request->shard);
@@ -298,6 +319,7 @@ static const char *invalid_reason(const struct share_fetch_request *in)
         (void)utf8_next(in->member_id, &at);
     if (in->group_id.null) return "The group id is null.";
     if (at == 0 || at < in->member_id.size) return "The member id must have 1 to 36 characters.";
+    if (in->max_records < 0) return "MaxRecords must not be negative.";
     if (in->is_renew_ack &&
         (in->max_bytes | in->min_bytes | in->max_records | in->max_wait_ms) != 0)
         return "With IsRenewAck, MaxBytes, MinBytes, MaxRecords and MaxWaitMs must be 0.";
@@ -310,7 +332,7 @@ static void refuse_session(struct request *request)
     shard_timer_cancel(&work->delay);
     share_refuse(
         request, KAFKA_SHARE_SESSION_LIMIT_REACHED,
-        "The broker has no room for this share session; see group.share.max.share.sessions.");
+        "The broker has no room for this share session; see group.share.max.share.sessions and dohle.memory.max.");
 }
 
 static void delay_ended(struct shard *shard, struct shard_timer *timer)
@@ -331,6 +353,7 @@ static void execute(struct share_work *work, struct share_keys keys)
         most = MIN(in->min_bytes, work->max_bytes);
         work->wait.min_bytes = (uint64_t)MAX(most, 1);
         add_session_items(work, keys);
+        work->rotation = position_after(work, work->served);
     }
     for (uint32_t i = 0; i < work->item_count; i++)
         validate_item(work, &work->items[i]);

@@ -1,19 +1,23 @@
 /* share_session.c - share sessions: the partitions that a member fetches from this broker. A
- * session ends with its final request or with the connection that opened it. */
+ * session belongs to the connection that opened it, and ends with it or with its final request. */
 #include <stdlib.h>
 
 #include "broker/share/share_inside.h"
 #include "core/join.h"
 #include "net/connection/connection.h"
 
+/* A session keeps even the partitions that are refused, because its client does not name them
+ * again. So all sessions together may take only the node's memory divided by this. */
+#define MEMORY_DIVISOR 16u
+
 /* The group id follows `member`; together they are the key. */
 struct session {
     struct map_node by_member, by_connection, by_group;
     uint64_t connection_id;
-    struct share_keys keys; /* Owned. */
-    int32_t epoch;          /* The next one. */
-    uint32_t fetches;
-    bool closing; /* Its final request is in progress. */
+    struct share_keys keys;  /* Owned. */
+    int32_t epoch;           /* The next one. */
+    struct share_key served; /* See share_session_served(). */
+    bool closing;            /* Its final request is in progress. */
     uint64_t member;
     uint8_t group[];
 };
@@ -28,7 +32,9 @@ int share_key_compare(const void *a, const void *b)
 void share_sessions_init(struct share_sessions *sessions, struct node *node)
 {
     *sessions = (struct share_sessions){.lock = PTHREAD_MUTEX_INITIALIZER,
-                                        .seed = io_random(node->io, IO_RANDOM_HASH)};
+                                        .seed = io_random(node->io, IO_RANDOM_HASH),
+                                        .bytes_max = (uint64_t)broker_memory_bytes(node, true) /
+                                                     MEMORY_DIVISOR};
     map_init(&sessions->by_member, node->mem, sessions->seed);
     map_init(&sessions->by_connection, node->mem, sessions->seed);
     map_init(&sessions->groups, node->mem, sessions->seed);
@@ -96,7 +102,9 @@ static void destroy(struct node *node,
     map_remove(&all->groups, &session->by_group);
     if (release)
         release_everywhere(node, group, session->member, map_find(&all->groups, group) == NULL);
-    mem_put(mem, session->keys.items, session->keys.count * sizeof(struct share_key));
+    size_t keys_bytes = session->keys.count * sizeof(struct share_key);
+    all->size_bytes -= keys_bytes + sizeof(*session) + group.size;
+    mem_put(mem, session->keys.items, keys_bytes);
     mem_put(mem, session, sizeof(*session) + group.size);
 }
 
@@ -109,12 +117,21 @@ static void connection_closed(struct shard *shard, uint64_t id)
     unlock(all);
 }
 
-static struct session *find(const struct share_sessions *all, const struct share_work *work)
+static struct session *find_of_member(const struct share_sessions *all,
+                                      const struct share_work *work)
 {
     struct view key = JOIN(&work->request->arena, view_of(&work->member, sizeof(work->member)),
                            work->in->group_id);
     struct map_node *found = key.null ? NULL : map_find(&all->by_member, key);
     return found == NULL ? NULL : container_of(found, struct session, by_member);
+}
+
+/* Member ids are no secret: ShareGroupDescribe lists them. */
+static struct session *find(const struct share_sessions *all, const struct share_work *work)
+{
+    struct session *session = find_of_member(all, work);
+    return session != NULL && session->connection_id == work->request->connection_id ? session
+                                                                                     : NULL;
 }
 
 void share_session_close(const struct share_work *work)
@@ -133,7 +150,8 @@ static struct session *create(struct share_sessions *all, const struct share_wor
     struct view group = work->in->group_id;
     struct shard *shard = work->request->shard;
     if (all->by_member.count >=
-        broker_setting_number(node_of(shard), "group.share.max.share.sessions"))
+            broker_setting_number(node_of(shard), "group.share.max.share.sessions") ||
+        all->size_bytes + sizeof(struct session) + group.size > all->bytes_max)
         return NULL;
     struct session *session = mem_get(all->by_member.mem, sizeof(*session) + group.size);
     if (session == NULL) return NULL;
@@ -148,7 +166,10 @@ static struct session *create(struct share_sessions *all, const struct share_wor
     connection_pin(work->request->connection);
     if (map_insert(&all->by_member, &session->by_member)) {
         if (map_insert_duplicate(&all->by_connection, &session->by_connection)) {
-            if (map_insert_duplicate(&all->groups, &session->by_group)) return session;
+            if (map_insert_duplicate(&all->groups, &session->by_group)) {
+                all->size_bytes += sizeof(*session) + group.size;
+                return session;
+            }
             map_remove(&all->by_connection, &session->by_connection);
         }
         map_remove(&all->by_member, &session->by_member);
@@ -178,23 +199,27 @@ static struct share_keys combine(const struct share_work *work,
     return out;
 }
 
-static enum kafka_error update(struct mem *mem,
+static enum kafka_error update(struct share_sessions *all,
                                struct session *session,
                                struct share_work *work,
                                struct share_keys *keys)
 {
     *keys = combine(work, session->keys, *keys);
+    struct mem *mem = all->by_member.mem;
     size_t bytes = keys->count * sizeof(*keys->items);
-    if (work->request->arena.failed || keys->count > SHARE_SESSION_PARTITIONS_MAX)
+    size_t old_bytes = session->keys.count * sizeof(*keys->items);
+    if (work->request->arena.failed || keys->count > SHARE_SESSION_PARTITIONS_MAX ||
+        all->size_bytes - old_bytes + bytes > all->bytes_max)
         return KAFKA_SHARE_SESSION_LIMIT_REACHED;
     if (keys->count != session->keys.count) {
         struct share_key *items = bytes == 0 ? NULL : mem_take(mem, bytes);
         if (bytes > 0 && items == NULL) return KAFKA_SHARE_SESSION_LIMIT_REACHED;
-        mem_put(mem, session->keys.items, session->keys.count * sizeof(*items));
+        mem_put(mem, session->keys.items, old_bytes);
+        all->size_bytes = all->size_bytes - old_bytes + bytes;
         session->keys = (struct share_keys){items, keys->count};
     }
     if (bytes > 0) memcpy(session->keys.items, keys->items, bytes);
-    work->rotation = session->fetches++;
+    work->served = session->served;
     return KAFKA_NONE;
 }
 
@@ -204,7 +229,7 @@ static enum kafka_error use(struct share_sessions *all,
 {
     int32_t epoch = work->in->share_session_epoch;
     bool fetch = work->request->api->key == API_SHARE_FETCH;
-    struct session *session = find(all, work);
+    struct session *session = epoch == 0 ? find_of_member(all, work) : find(all, work);
     if (work->request->arena.failed) return KAFKA_SHARE_SESSION_LIMIT_REACHED;
     if (epoch == 0) {
         if (!fetch) return KAFKA_INVALID_SHARE_SESSION_EPOCH;
@@ -220,7 +245,7 @@ static enum kafka_error use(struct share_sessions *all,
     }
     if (epoch != session->epoch) return KAFKA_INVALID_SHARE_SESSION_EPOCH;
     session->epoch = epoch == INT32_MAX ? 1 : epoch + 1;
-    return fetch ? update(all->by_member.mem, session, work, keys) : KAFKA_NONE;
+    return fetch ? update(all, session, work, keys) : KAFKA_NONE;
 }
 
 enum kafka_error share_session_use(struct share_work *work, struct share_keys *keys)
@@ -230,6 +255,14 @@ enum kafka_error share_session_use(struct share_work *work, struct share_keys *k
     enum kafka_error error = use(all, work, keys);
     unlock(all);
     return error;
+}
+
+void share_session_served(const struct share_work *work, struct share_key key)
+{
+    struct share_sessions *all = lock(node_of(work->request->shard));
+    struct session *session = find(all, work);
+    if (session != NULL) session->served = key;
+    unlock(all);
 }
 
 bool share_session_preview(struct share_work *work, struct share_keys *keys)

@@ -73,9 +73,9 @@ def counters(pair, name):
     return [node_http.metric_sum(side.node, name) for side in pair.sides]
 
 
-def assert_waits(pair, api, version, request):
+def assert_waits(pair, api, version, request, slot=None):
     """Both nodes respond no earlier than WAIT_MS, and sleep until then. Returns the responses."""
-    key, turns, began = ("broker", "admin", next(pair.slots)), counters(pair, "turns_total"), time.monotonic()
+    key, turns, began = ("broker", "admin", next(pair.slots) if slot is None else slot), counters(pair, "turns_total"), time.monotonic()
     for side in pair.sides:
         side.send(key, api, version, {**request, "MaxWaitMs": WAIT_MS})
     select.select([side.link(key).socket for side in pair.sides], [], [], 60)
@@ -189,9 +189,7 @@ class Traffic:
             self.pair.until("Metadata", 12, {"Topics": [{"Name": denied.name}]}, lambda response: 29 in errors_of(response), "nobody", slot)
         other.produce([0], BATCHES[1])
         responses = [side.receive(key) for side in self.pair.sides]
-        state.learn(self.pair, responses, session="SessionId")
-        responses += self.pair.exchange(key, "Fetch", 18, {"SessionId": Ref("session"), "SessionEpoch": 1})
-        assert [sum(entry["ErrorCode"] == 29 for entry in entries(response)) for response in responses] == [SHARDS] * 4, responses
+        assert [(sum(entry["ErrorCode"] == 29 for entry in entries(response)), response["SessionId"]) for response in responses] == [(SHARDS, 0)] * 2, responses
 
     def share_fetch(self, topic, member, **fields):
         partitions = [{"PartitionIndex": p} for p in range(len(topic.sizes))]
@@ -205,20 +203,20 @@ class Traffic:
     def test_share_fetch_counts_what_is_available_on_all_shards(self):
         topic = Topic(self.pair, "shared", SHARDS)
         self.share_group(topic)
-        assert not any(entry["AcquiredRecords"] for response in assert_waits(self.pair, "ShareFetch", 2, self.share_fetch(topic, "m"))
+        assert not any(entry["AcquiredRecords"] for response in assert_waits(self.pair, "ShareFetch", 2, self.share_fetch(topic, "m"), slot=0)
                        for entry in entries(response))
         total = SHARDS * len(BATCHES[100])
         for epoch, min_bytes in enumerate([total, total, total + 1], 1):
             topic.produce(range(SHARDS), BATCHES[100])
             request = self.share_fetch(topic, "m", ShareSessionEpoch=epoch, MinBytes=min_bytes, MaxWaitMs=NEVER_MS)
-            responses = self.pair.compare("ShareFetch", 2, request) if min_bytes == total else assert_waits(self.pair, "ShareFetch", 2, request)
+            responses = self.pair.compare("ShareFetch", 2, request, slot=0) if min_bytes == total else assert_waits(self.pair, "ShareFetch", 2, request, slot=0)
             assert [sum(len(entry["AcquiredRecords"]) for entry in entries(response)) for response in responses] == [SHARDS, SHARDS]
         self.pair.assert_equal()
 
     def test_share_fetch_does_not_count_what_another_member_has_acquired(self):
         topic, key = Topic(self.pair, "rivals", 2), ("broker", "admin", SHARDS)
         self.share_group(topic)
-        assert_waits(self.pair, "ShareFetch", 2, self.share_fetch(topic, "rival"))
+        assert_waits(self.pair, "ShareFetch", 2, self.share_fetch(topic, "rival"), slot=0)
         topic.produce([0], BATCHES[100])
         for side in self.pair.sides:
             side.send(key, "ShareFetch", 2, self.share_fetch(topic, "m", MinBytes=2 * len(BATCHES[100]), MaxWaitMs=NEVER_MS))

@@ -69,8 +69,7 @@ def sessions(client):
     assert [a.fetch(ShareSessionEpoch=e)["ErrorCode"] for e in (1, -1)] + [a.ack()] == [NO_SESSION, NO_SESSION, BAD_EPOCH]
     assert [r["ErrorCode"] for r in (a.fetch((0, 0, ACCEPT)), a.fetch(MemberId=""), a.fetch(MemberId=37 * "m"), a.fetch(GroupId=None))] == 4 * [INVALID]
     assert (a.take(), a.fetch(ShareSessionEpoch=999)["ErrorCode"], a.fetch()["Responses"]) == ([(0, 3, 1)], BAD_EPOCH, [])
-    other_connection = Member(group, "a")
-    assert (other_connection.ack((0, 0, ACCEPT), ShareSessionEpoch=-1), b.take(), a.ack()) == (0, [(1, 3, 2)], NO_SESSION)
+    assert (a.ack((0, 0, ACCEPT), ShareSessionEpoch=-1), b.take(), a.ack()) == (0, [(1, 3, 2)], NO_SESSION)
     assert acquired(c.fetch()) == []
     b.connection.close()
     assert c.take() == [(1, 3, 3)]
