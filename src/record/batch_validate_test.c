@@ -200,7 +200,7 @@ static void indexes_of(const struct batch_verdict *verdict, char *text, size_t s
     }
 }
 
-enum outcome { SAME, EXCUSED, DIFFERENT };
+enum outcome { SAME, EXCUSED, WRONG_DELTA, DIFFERENT };
 
 static enum outcome compare(struct test_world *world, const struct judged *want, char *text)
 {
@@ -211,7 +211,7 @@ static enum outcome compare(struct test_world *world, const struct judged *want,
     int16_t code = record_fault_error(fault);
     if (has_wrong_delta(&verdict)) {
         assert_int_not_equal(code, 0);
-        return EXCUSED;
+        return WRONG_DELTA;
     }
     if (code == 0 && verdict.rebuild) code = store(world, want, &verdict, text);
     if (code != want->code) {
@@ -247,7 +247,7 @@ static void kafka_judges_the_same(void **state)
     char *line = malloc(LINE_BYTES);
     char *text = malloc(LINE_BYTES);
     struct judged want = {0};
-    uint32_t counts[3] = {0};
+    uint32_t counts[DIFFERENT + 1] = {0};
     while (fgets(line, (int)LINE_BYTES, in) != NULL) {
         want.line++;
         if (!parse_line(line, &want)) continue;
@@ -255,13 +255,14 @@ static void kafka_judges_the_same(void **state)
         free(want.bytes);
         arena_reset(&world.request);
     }
-    uint32_t cases = counts[SAME] + counts[EXCUSED] + counts[DIFFERENT];
+    uint32_t cases = counts[SAME] + counts[EXCUSED] + counts[WRONG_DELTA] + counts[DIFFERENT];
     print_message("%" PRIu32 " cases, %" PRIu32 " of them excused\n", cases, counts[EXCUSED]);
     (void)fclose(in);
     free(line);
     free(text);
     assert_in_range(cases, 400, UINT32_MAX);
     assert_in_range(counts[EXCUSED], 0, cases / 20);
+    assert_in_range(counts[WRONG_DELTA], 1, cases / 10);
     assert_int_equal(counts[DIFFERENT], 0);
     test_end(&world);
 }

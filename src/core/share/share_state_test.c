@@ -202,8 +202,12 @@ static void a_leader_from_before_an_initialization_is_fenced(void **state)
     write.continues = check.continues = true;
     write.state.start_offset = 5;
     for (int deleted = 0; deleted <= 2; deleted++) {
+        struct share_request initialize = request_for(SHARE_INITIALIZE, 0);
+        /* Used state is initialized again only in a new epoch, or after its deletion. */
+        initialize.state.state_epoch += deleted > 0;
+        write.state.state_epoch = initialize.state.state_epoch;
         if (deleted == 2) run(&w, request_for(SHARE_DELETE, 0));
-        assert_int_equal(run(&w, request_for(SHARE_INITIALIZE, 0)).error_code, KAFKA_NONE);
+        assert_int_equal(run(&w, initialize).error_code, KAFKA_NONE);
         assert_int_equal(run(&w, write).error_code, KAFKA_FENCED_STATE_EPOCH);
         assert_int_equal(run(&w, check).error_code, KAFKA_FENCED_STATE_EPOCH);
         assert_int_equal(run(&w, request_for(SHARE_READ, 0)).start_offset, 0);

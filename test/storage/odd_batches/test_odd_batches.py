@@ -259,7 +259,7 @@ def test_tiered_storage_and_retention():
 
 
 def test_old_consumers_get_batches_with_odd_fields():
-    with Node(SETTINGS) as node:
+    with Node(HEADER_ONLY) as node:
         create(node, "t")
         produce(node, "t", {**ODD_FIELDS, **WRONG_OFFSETS})
         for version in (0, 2):
@@ -282,7 +282,7 @@ def test_old_consumers_get_the_records_before_an_unreadable_batch():
 
 @pytest.mark.parametrize("name", WRONG_OFFSETS)
 def test_dohle_consume_reads_past_wrong_offsets(name):
-    with Node(SETTINGS) as node:
+    with Node(HEADER_ONLY) as node:
         create(node, "t")
         write(node, "t", b"before")
         produce(node, "t", {name: WRONG_OFFSETS[name]})
