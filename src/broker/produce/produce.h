@@ -43,7 +43,7 @@ struct produces {
     int64_t inline_at_ms;          /* that started at this time. */
     uint64_t verifying_bytes;      /* Records that wait for a transaction coordinator. */
     struct producer_ids ids;
-    struct first_batches first_batches;              /* Only the first shard's are used. */
+    struct first_batches first_batches;  /* Only the first shard's are used. */
     struct verifications *verifications; /* NULL until a transaction needs it. */
     struct produce_validator *validator; /* May be NULL. Owned by validation/. */
     /* For batches of internal topics: coordinator_check_batch(), which is in a higher layer. */
