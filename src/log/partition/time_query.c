@@ -110,6 +110,20 @@ static enum record_fault find_kept_max(struct query_work *work,
     return RECORD_OK;
 }
 
+/* Whether the header shows that the batch has no match. Notes what it shows about the others. */
+static bool skips_batch(struct query_work *work, const struct batch_header *header, int64_t wanted)
+{
+    bool is_deleted = batch_last_offset(header) < work->start;
+    work->searches_on |= header->record_count == 0 && header->max_timestamp < -1;
+    if (header->max_timestamp < wanted) {
+        if (header->record_count != 0 && !is_deleted && !batch_has_start(header, work->start))
+            work->kept_max_ms = MAX(work->kept_max_ms, header->max_timestamp);
+        return true;
+    }
+    work->searches_on |= header->magic == 2 && header->record_count == 0 && header->producer_id < 0;
+    return is_deleted;
+}
+
 static int query_search_batch(struct log_query *query,
                               struct scan *scan,
                               struct compress_work *compress)
@@ -117,16 +131,8 @@ static int query_search_batch(struct log_query *query,
     struct query_work *work = query->work;
     bool latest = work->timestamp_ms == LOG_MAX_TIMESTAMP;
     int64_t wanted = latest ? work->max_timestamp_ms : work->timestamp_ms;
-    work->searches_on |= scan->header.record_count == 0 && scan->header.max_timestamp < -1;
     bool has_start = latest && work->partly_deleted && batch_has_start(&scan->header, work->start);
-    if (scan->header.max_timestamp < wanted && !has_start) {
-        if (scan->header.record_count != 0 && batch_last_offset(&scan->header) >= work->start)
-            work->kept_max_ms = MAX(work->kept_max_ms, scan->header.max_timestamp);
-        return LOG_NOT_FOUND;
-    }
-    work->searches_on |=
-        scan->header.magic == 2 && scan->header.record_count == 0 && scan->header.producer_id < 0;
-    if (batch_last_offset(&scan->header) < work->start) return LOG_NOT_FOUND;
+    if (skips_batch(work, &scan->header, wanted) && !has_start) return LOG_NOT_FOUND;
     struct batch_header header = scan->header;
     struct view batch = scan_batch(scan);
     if (batch.null) return scan->error == -ENOMEM ? LOG_E_MEMORY : (int)scan->error;
