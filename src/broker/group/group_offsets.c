@@ -204,8 +204,9 @@ static void commit_begin(struct commit *commit)
         coordinator_step(part, &step, request);
         error = offsets_commit_check(group_coordinator_groups(part), &step, &by);
         if (error == KAFKA_NONE) error = commit_puts(commit, part, &step, &by);
+        if (error == KAFKA_NONE) error = coordinator_commit(part, &step);
+        error = offsets_commit_error(&step, error);
     }
-    if (error == KAFKA_NONE) error = coordinator_commit(part, &step);
     end_step(part, &step, &commit->hold, error);
 }
 

@@ -99,8 +99,9 @@ static enum kafka_error append(struct txn_commit *commit, struct coordinator_par
         *commit->accepted[i].error_code = (int16_t)result;
         if (result != KAFKA_OFFSET_METADATA_TOO_LARGE) error = result;
     }
-    if (error != KAFKA_NONE) return error;
-    return coordinator_commit_transactional(part, &step, in->producer_id, in->producer_epoch);
+    if (error == KAFKA_NONE)
+        error = coordinator_commit_transactional(part, &step, in->producer_id, in->producer_epoch);
+    return offsets_commit_error(&step, error);
 }
 
 static void verified(struct verification *verification)

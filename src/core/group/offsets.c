@@ -496,6 +496,12 @@ enum kafka_error offsets_commit_put(const struct groups *groups,
     return record_put(step, &key, &value) ? KAFKA_NONE : KAFKA_UNKNOWN_SERVER_ERROR;
 }
 
+enum kafka_error offsets_commit_error(const struct step *step, enum kafka_error error)
+{
+    bool too_large = error == KAFKA_UNKNOWN_SERVER_ERROR && !step->arena->failed;
+    return too_large ? KAFKA_INVALID_COMMIT_OFFSET_SIZE : error;
+}
+
 /* ---- reads ----------------------------------------------------------------------------------- */
 
 enum kafka_error offsets_fetch_check(const struct groups *groups,

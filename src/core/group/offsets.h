@@ -42,6 +42,10 @@ MUST_USE enum kafka_error offsets_commit_put(const struct groups *groups,
                                              const struct offsets_commit *commit,
                                              const struct offsets_put *put);
 
+/* The error for the client, if offsets_commit_put() or the append of the step ended with `error`.
+ */
+enum kafka_error offsets_commit_error(const struct step *step, enum kafka_error error);
+
 /* May this request of version 9 or above fetch? NONE, or the error of the group: UNKNOWN_MEMBER_ID,
  * STALE_MEMBER_EPOCH, ILLEGAL_GENERATION. Classic groups accept any member. */
 MUST_USE enum kafka_error offsets_fetch_check(const struct groups *groups,

@@ -6,7 +6,7 @@ from nodes import Cluster, wait_for
 
 LONG_ID = "g" * 32767
 PARTITIONS = 64  # Their keys take 2 MiB with LONG_ID.
-COORDINATOR_NOT_AVAILABLE = 15
+COORDINATOR_NOT_AVAILABLE, INVALID_COMMIT_OFFSET_SIZE = 15, 28
 
 
 @pytest.fixture
@@ -32,6 +32,28 @@ def commit_each(node, group):
 
 def group_types(node):
     return {group["GroupId"]: group["GroupType"] for group in node.request("ListGroups", 5, {})["Groups"]}
+
+
+def test_commit_that_exceeds_a_batch_is_refused_for_its_size(node):
+    assert commit(node, LONG_ID, range(PARTITIONS)) == {INVALID_COMMIT_OFFSET_SIZE}
+    assert commit(node, LONG_ID, range(PARTITIONS // 4)) == {0}
+
+
+def test_transactional_commit_that_exceeds_a_batch_is_refused_for_its_size(node):
+    def start():
+        node.request("FindCoordinator", 3, {"Key": "x", "KeyType": 1})
+        response = node.request("InitProducerId", 5, {"TransactionalId": "x", "TransactionTimeoutMs": 600000})
+        return response["ErrorCode"] == 0 and response
+
+    def commit_first(count):
+        topics = [{"Name": "t", "Partitions": [{"PartitionIndex": index, "CommittedOffset": 42} for index in range(count)]}]
+        response = node.request("TxnOffsetCommit", 5, {"TransactionalId": "x", "GroupId": LONG_ID, "ProducerId": producer["ProducerId"],
+                                                       "ProducerEpoch": producer["ProducerEpoch"], "Topics": topics})
+        return {partition["ErrorCode"] for partition in response["Topics"][0]["Partitions"]}
+
+    producer = wait_for("the transaction coordinator", start)
+    assert commit_first(PARTITIONS) == {INVALID_COMMIT_OFFSET_SIZE}
+    assert commit_first(PARTITIONS // 4) == {0}
 
 
 def test_group_with_a_long_id_is_deleted(node):
