@@ -49,11 +49,12 @@ void member_send(struct member *member, struct member_call call, const void *req
 
 void member_note(struct member *member, const struct member_call *call, int16_t error)
 {
-    /* A coordinator that is still loading accepts every Heartbeat. */
+    /* A coordinator that is still loading accepts every Heartbeat, and answers SyncGroup with
+     * REBALANCE_IN_PROGRESS. */
     bool loaded = (error == KAFKA_NONE && call->api != API_HEARTBEAT) ||
                   error == KAFKA_ILLEGAL_GENERATION || error == KAFKA_UNKNOWN_MEMBER_ID ||
-                  error == KAFKA_REBALANCE_IN_PROGRESS || error == KAFKA_MEMBER_ID_REQUIRED ||
-                  error == KAFKA_FENCED_INSTANCE_ID;
+                  (error == KAFKA_REBALANCE_IN_PROGRESS && call->api != API_SYNC_GROUP) ||
+                  error == KAFKA_MEMBER_ID_REQUIRED || error == KAFKA_FENCED_INSTANCE_ID;
     if (loaded) membership_loaded(member->membership, call->sent_us, actor_now_us(&member->actor));
     if (error == KAFKA_NONE) member->actor.backoff_ms = 0;
     world_trace(member->actor.world, "%s: %s returns %s", member->actor.name,

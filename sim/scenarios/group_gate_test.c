@@ -19,6 +19,8 @@
 
 #include "broker/broker.h"
 #include "broker/coordinator/coordinator.h"
+#include "broker/coordinator/coordinator_inside.h"
+#include "broker/group/group_coordinator.h"
 #include "broker/security/auth.h"
 #include "gen/consumer_group_heartbeat_response.h"
 #include "gen/find_coordinator_response.h"
@@ -581,6 +583,23 @@ static void no_coordinator(void **state)
     refuses(scene, "Heartbeat 4", BEAT, "{'throttleTimeMs':0,'errorCode':30}");
 }
 
+/* Java's classic consumer throws if SyncGroup returns COORDINATOR_LOAD_IN_PROGRESS. */
+static void loading_coordinator(void **state)
+{
+    struct scene *scene = *state;
+    struct coordinator_part *part = NULL;
+    for (uint32_t i = 0; i < scene->stage.cluster.shape.shards; i++)
+        if (group_coordinator_find(scene->stage.cluster.node->peers[i], VIEW("classic"), &part) ==
+            KAFKA_NONE)
+            break;
+    assert_non_null(part);
+    coordinator_part_reload(part);
+    shard_timer_set(part->node->shard, &part->retry_timer, io_now_ms(part->node->io) + 600000);
+    answers(scene, "LeaveGroup 0", "{'groupId': 'classic', 'memberId': '$'}", "{'errorCode':14}");
+    answers(scene, "SyncGroup 3", "{'groupId': 'classic', 'generationId': 1, 'memberId': '$'}",
+            "{'throttleTimeMs':0,'errorCode':27,'assignment':''}");
+}
+
 #define TESTS(name)                                                                                \
     cmocka_unit_test_setup_teardown(name, one_shard, scene_end),                                   \
         cmocka_unit_test_setup_teardown(name, three_shards, scene_end)
@@ -601,6 +620,7 @@ int main(void)
         TESTS(lists_without_describe),
         TESTS(deletions),
         TESTS(no_coordinator),
+        TESTS(loading_coordinator),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -72,6 +72,8 @@ static void join_done(struct coordinator_hold *hold, enum kafka_error error)
 
 static void sync_refused(struct group_call *call, enum kafka_error error)
 {
+    /* Java's classic consumer throws on that error here (KAFKA-21468). */
+    if (error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS) error = KAFKA_REBALANCE_IN_PROGRESS;
     wire_defaults(&wire_sync_group_response, call->wait.sync);
     call->wait.sync->error_code = (int16_t)error;
     call->wait.sync->protocol_type = call->wait.sync->protocol_name = VIEW_NULL;
