@@ -265,6 +265,8 @@ static enum step_result join_too_many(const struct joining *j)
     struct pending_member *pending = classic_pending_find(j->group, j->request->member_id);
     if (member != NULL) classic_member_remove(member, GROUP_EVENT_TOO_MANY);
     if (pending != NULL) classic_pending_free(pending);
+    /* The others may have waited only for this one. */
+    if (j->group->state == CLASSIC_PREPARING) classic_rebalance(j->group, j->step);
     return join_refuse(j, KAFKA_GROUP_MAX_SIZE_REACHED, VIEW_EMPTY);
 }
 

@@ -505,7 +505,6 @@ static void grown_too_large(void **state)
     joins(t, 'A', (struct teller_wish){.version = 5});
     joins(t, 'B', (struct teller_wish){.version = 5});
     joins(t, 'C', (struct teller_wish){.version = 5});
-    teller_until(t, 16000);
     assert_story(t, "     0 A joins\n"
                     "       log: generation 0, empty\n"
                     "     0 B joins\n"
@@ -522,9 +521,9 @@ static void grown_too_large(void **state)
                     "  6000 A joins\n"
                     "  6000 B joins\n"
                     "  6000 C joins\n"
-                    "  6000 C: 81\n"
-                    " 16000 A: generation 2, range, leads A B\n"
-                    " 16000 B: generation 2, range, follows A\n");
+                    "  6000 A: generation 2, range, leads A B\n"
+                    "  6000 B: generation 2, range, follows A\n"
+                    "  6000 C: 81\n");
 }
 
 /* T71, T72: what waits when the shard goes; who is silent behind the load. */
