@@ -249,9 +249,10 @@ static void describe_member(const struct classic_member *member,
     out->group_instance_id = arena_copy(arena, member->base.instance);
     out->client_id = arena_copy(arena, member->base.client_id);
     out->client_host = arena_copy(arena, member->base.client_host);
+    /* During a rebalance, the member may have given up its assignment (KAFKA-21648). */
+    if (classic_group_of(member->base.group)->state != CLASSIC_STABLE) return;
     out->member_assignment = arena_copy(arena, classic_or_empty(member->assignment));
-    if (classic_group_of(member->base.group)->state == CLASSIC_STABLE)
-        out->member_metadata = arena_copy(arena, classic_member_metadata(member));
+    out->member_metadata = arena_copy(arena, classic_member_metadata(member));
 }
 
 bool classic_group_describe(const struct groups *groups,

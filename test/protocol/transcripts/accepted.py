@@ -22,6 +22,7 @@ ACCEPTED = [
     (r"records.produce_acks", r"^ListOffsets", r"Offset$", TWICE),
     (r"records.produce_acks", r"PartitionData\": \[\]", r"", EMPTY),
     (r"reading.delete_records", r"Partitions\": \[\]", r"", EMPTY),
+    (r"groups.classic_two", r"^DescribeGroups", r"\.MemberAssignment$", "a rebalancing group is described without assignments (KAFKA-21648)"),
     (r"groups.offsets", r"Partitions\": \[\]", r"", EMPTY),
     (r"groups.offsets_kept", r"^OffsetCommit v10 .*id of keeps.*id of keeps", r"^\.Topics$", "a topic named twice: Kafka answers both as one when a partition of it is refused, as two when none is; ours as two"),
     (r"reading.delete_records", r"Timestamp\": -3", r"", "the largest time of what is deleted: Kafka goes on to tell it while the segment is there, ours tells of records that can be read"),
