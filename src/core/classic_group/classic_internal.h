@@ -168,7 +168,7 @@ extern const struct group_timer_type classic_join_timer, classic_sync_timer, cla
 void classic_prepare_rebalance(struct classic_group *group, struct step *step);
 /* The members have changed: begin a rebalance, or complete the current one if all have joined. */
 void classic_rebalance(struct classic_group *group, struct step *step);
-/* Discard the assignments, and fail the waiting SyncGroup requests. */
+/* Fail the waiting SyncGroup requests. The assignments stay: cooperative members still own them. */
 void classic_abort_syncs(struct classic_group *group, enum kafka_error error);
 bool classic_expire_member(struct group_member *member,
                            struct step *step,

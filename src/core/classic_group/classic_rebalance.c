@@ -27,7 +27,6 @@ void classic_abort_syncs(struct classic_group *group, enum kafka_error error)
 {
     list_foreach (link, &group->base.member_list) {
         struct classic_member *member = classic_member_at(link);
-        group_text_free(group->base.groups->mem, &member->assignment);
         if (member->sync == NULL) continue;
         classic_respond_sync_error(group->base.groups, member->sync, error);
         member->sync = NULL;

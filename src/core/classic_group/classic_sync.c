@@ -58,9 +58,11 @@ static enum kafka_error sync_check(const struct classic_group *group,
     if (in->generation_id != group->base.epoch) return KAFKA_ILLEGAL_GENERATION;
     if (!in->protocol_type.null && !view_equal(in->protocol_type, group->base.protocol_type))
         return KAFKA_INCONSISTENT_GROUP_PROTOCOL;
+    /* After a downgrade, a member may name the protocol that the consumer group gave it. */
+    if (group->state == CLASSIC_PREPARING) return KAFKA_REBALANCE_IN_PROGRESS;
     if (!in->protocol_name.null && !view_equal(in->protocol_name, group->protocol))
         return KAFKA_INCONSISTENT_GROUP_PROTOCOL;
-    return group->state == CLASSIC_PREPARING ? KAFKA_REBALANCE_IN_PROGRESS : KAFKA_NONE;
+    return KAFKA_NONE;
 }
 
 enum step_result classic_group_sync(struct classic_group *group,

@@ -80,8 +80,10 @@ static bool find_group(struct consumer_update *u)
     if (other == NULL && h->member_epoch > 0)
         h->error_message =
             JOIN(h->step->arena, VIEW("Consumer group "), h->group_id, VIEW(" not found."));
-    if (other == NULL || other->type != h->groups->types->initial || h->member_epoch != 0)
+    if (other == NULL || other->type != h->groups->types->initial || h->member_epoch < 0)
         return false;
+    /* The member's expiry may have downgraded the group. GROUP_ID_NOT_FOUND would be fatal. */
+    if (h->member_epoch > 0) return engine_heartbeat_fail_unknown(h);
     h->group = engine_group_of(group_draft(h->groups, h->step, &h->type->base, h->group_id));
     u->upgraded = h->group != NULL;
     if (!u->upgraded ||
@@ -212,6 +214,13 @@ static bool is_full_request(const consumer_request *in)
            in->topic_partitions.count >= 0;
 }
 
+/* After a timeout, librdkafka repeats its request on a new connection, without the other fields. */
+static bool may_have_missed_assignment(const struct engine_heartbeat *h)
+{
+    uint64_t told = h->member == NULL ? 0 : consumer_member_of(h->member)->told_connection_id;
+    return told != 0 && told != h->step->caller.connection_id;
+}
+
 static void respond(struct consumer_update *u)
 {
     struct engine_heartbeat *h = &u->h;
@@ -230,7 +239,10 @@ static void respond(struct consumer_update *u)
                                       &h->groups->consumer_options.heartbeat);
     bool changed = u->reconciled == CONSUMER_CHANGED &&
                    !partition_set_equal(&u->current.assigned, &u->next.assigned);
-    if (!changed && !is_full_request(h->request)) return;
+    if (!is_full_request(h->request)) {
+        if (!changed && !may_have_missed_assignment(h)) return;
+        u->told_connection_id = h->step->caller.connection_id;
+    }
     out->assignment = step_get(h->step, sizeof(*out->assignment));
     if (out->assignment == NULL) return;
     out->assignment->topic_partitions.items = engine_partitions_write(

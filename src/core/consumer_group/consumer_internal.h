@@ -29,6 +29,8 @@ struct consumer_member {
     struct engine_member engine; /* It stores only the member metadata record. */
     struct consumer_current current;
     struct group_timer join, sync; /* Replace the rebalance timer, with the classic protocol. */
+    /* Not logged. Where its last response went, if that told it of a new assignment; else 0. */
+    uint64_t told_connection_id;
 };
 
 /* A member's target assignment, or a resolved regular expression. A compacted log can have a target
@@ -219,6 +221,7 @@ struct consumer_update {
     struct partition_set target;
     struct consumer_current current, next;
     enum consumer_reconciled reconciled;
+    uint64_t told_connection_id; /* For the member. */
 };
 
 /* The state of a consumer_update that is not logged, and changes once its records are applied. */
@@ -228,6 +231,7 @@ struct consumer_followup {
     struct view group_id, member_id;
     int64_t contact_ms;
     uint64_t topics_checked; /* 0: they were not. */
+    uint64_t told_connection_id;
     enum consumer_reconciled reconciled;
     struct group_wait *wait; /* For base.failed, if the caller sets it. */
 };

@@ -86,6 +86,13 @@ static bool assignor_changes(struct consumer_update *u)
                        consumer_target_assignor(u->h.groups, &u->roster));
 }
 
+/* Only a static member can return from another rack. */
+static bool rack_changes(const struct consumer_update *u)
+{
+    return !u->old_metadata->instance_id.null &&
+           !view_equal(u->old_metadata->rack_id, u->metadata.rack_id);
+}
+
 /* The old expression is deleted with its last user. A new one counts only if it is resolved. */
 static bool change_regex(struct consumer_update *u)
 {
@@ -138,6 +145,7 @@ void consumer_update_stage(struct engine_heartbeat *h)
         engine_record_put(group, h->step, ENGINE_MEMBER, h->member_id, &u->metadata);
     if (new_regex) bump |= change_regex(u);
     bump |= assignor_changes(u);
+    bump |= rack_changes(u);
     bump |= target_is_abandoned(u);
     if (!bump && group->topics_checked == h->groups->topics_version) return;
     int64_t hash = refresh_hash(u);
@@ -155,6 +163,7 @@ static void set_timers(struct engine_member *member, const struct consumer_follo
     struct group *group = member->base.group;
     struct consumer_member *own = consumer_member_of(member);
     if (f->topics_checked != 0) member->group->topics_checked = f->topics_checked;
+    own->told_connection_id = f->told_connection_id;
     engine_member_renew(member, f->contact_ms);
     group_timer_cancel(group, &own->join);
     group_timer_cancel(group, &own->sync);
@@ -192,6 +201,7 @@ void consumer_update_finish(struct consumer_update *u)
         .member_id = h->member_id,
         .contact_ms = h->arrived_ms,
         .topics_checked = u->refreshed ? h->groups->topics_version : 0,
+        .told_connection_id = u->told_connection_id,
         .reconciled = u->reconciled,
     };
     if (h->step->record_count == 0) {

@@ -75,7 +75,6 @@ enum consumer_protocol_result consumer_protocol_assignment(struct arena *arena,
     const struct consumer_protocol_assignment *in =
         message_read(arena, bytes, &wire_consumer_protocol_assignment);
     if (in == NULL) return arena->failed ? CONSUMER_PROTOCOL_E_MEMORY : CONSUMER_PROTOCOL_E_FAULT;
-    if (!in->user_data.null && in->user_data.size > 0) return CONSUMER_PROTOCOL_E_USER;
     for (int32_t i = 0; i < in->assigned_partitions.count; i++)
         room += (size_t)MAX(in->assigned_partitions.items[i].partitions.count, 0);
     if (!partition_set_room(out, arena, room)) return CONSUMER_PROTOCOL_E_MEMORY;
@@ -84,7 +83,8 @@ enum consumer_protocol_result consumer_protocol_assignment(struct arena *arena,
                   in->assigned_partitions.items[i].partitions.items,
                   in->assigned_partitions.items[i].partitions.count, epoch);
     partition_set_sort(out);
-    return CONSUMER_PROTOCOL_OK;
+    return !in->user_data.null && in->user_data.size > 0 ? CONSUMER_PROTOCOL_E_USER
+                                                         : CONSUMER_PROTOCOL_OK;
 }
 
 static bool assigned_fill(struct arena *arena,

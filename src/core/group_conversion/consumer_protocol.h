@@ -29,7 +29,8 @@ MUST_USE enum consumer_protocol_result consumer_protocol_subscription(
     struct view bytes,
     struct consumer_subscription *out);
 
-/* Empty bytes are an assignment of nothing. Every item gets `epoch`. */
+/* Empty bytes are an assignment of nothing. Every item gets `epoch`. `out` is also set with
+ * CONSUMER_PROTOCOL_E_USER. */
 MUST_USE enum consumer_protocol_result consumer_protocol_assignment(struct arena *arena,
                                                                     const struct image *image,
                                                                     struct view bytes,

@@ -44,6 +44,7 @@ struct upgraded_member {
     struct view id;
     consumer_metadata metadata;
     struct consumer_current current;
+    bool has_user_data; /* In its assignment. */
 };
 
 /* A classic leader may assign any number, but the assignors know only existing partitions. */
@@ -57,13 +58,23 @@ static void drop_unknown_partitions(const struct image *image, struct partition_
     set->count = kept;
 }
 
-/* False: its subscription or assignment is not that of a consumer, or there is no memory. */
-static bool upgrade_member(const struct classic_member *member,
-                           struct arena *arena,
-                           struct upgraded_member *out)
+/* During a rebalance, the group may have no protocol yet, or one that a new member does not list.
+ */
+static struct view subscription_of(const struct classic_member *member)
 {
-    const struct group *group = member->base.group;
-    const struct image *image = group->groups->image;
+    struct view selected = classic_member_metadata(member);
+    bool is_listed = selected.size > 0 || member->protocols->count == 0;
+    return is_listed ? selected : member->protocols->items[0].metadata;
+}
+
+/* `current.pending` becomes all that the member owned when it last joined. False: its subscription
+ * or assignment is not that of a consumer, or there is no memory. */
+static bool read_member(const struct classic_member *member,
+                        struct arena *arena,
+                        int32_t epoch,
+                        struct upgraded_member *out)
+{
+    const struct image *image = member->base.group->groups->image;
     struct consumer_subscription subscription;
     struct classic_member_spec spec = {
         .instance = member->base.instance,
@@ -75,44 +86,122 @@ static bool upgrade_member(const struct classic_member *member,
         .rebalance_ms = member->base.rebalance_ms,
     };
     out->id = member->base.id;
-    out->current = (struct consumer_current){.epoch = group->epoch, .previous = group->epoch};
+    out->current = (struct consumer_current){.epoch = epoch, .previous = epoch};
     out->metadata = *(const consumer_metadata *)consumer_group_type.records[ENGINE_MEMBER].initial;
-    if (consumer_protocol_subscription(arena, image, classic_member_metadata(member),
-                                       &subscription) != CONSUMER_PROTOCOL_OK)
+    if (consumer_protocol_subscription(arena, image, subscription_of(member), &subscription) !=
+        CONSUMER_PROTOCOL_OK)
         return false;
     conversion_set_classic(&out->metadata, arena, &spec, &subscription);
-    if (consumer_protocol_assignment(arena, image, member->assignment, group->epoch,
-                                     &out->current.assigned) != CONSUMER_PROTOCOL_OK)
-        return false;
+    enum consumer_protocol_result result = consumer_protocol_assignment(
+        arena, image, member->assignment, epoch, &out->current.assigned);
+    out->has_user_data = result == CONSUMER_PROTOCOL_E_USER;
+    out->current.pending = subscription.owned;
     drop_unknown_partitions(image, &out->current.assigned);
+    drop_unknown_partitions(image, &out->current.pending);
+    return result == CONSUMER_PROTOCOL_OK || out->has_user_data;
+}
+
+/* A cooperative rebalance leaves a moving partition out of all assignments, and its owner keeps it
+ * until it joins again. Only such partitions stay pending, each with one member. */
+static bool keep_revocations(struct arena *arena, struct upgraded_member *members, uint32_t count)
+{
+    struct partition_set assigned, claims; /* The epoch of a claim is its member's index. */
+    size_t assigned_count = 0, claim_count = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        assigned_count += members[i].current.assigned.count;
+        claim_count += members[i].current.pending.count;
+    }
+    if (!partition_set_room(&assigned, arena, assigned_count) ||
+        !partition_set_room(&claims, arena, claim_count))
+        return false;
+    for (uint32_t i = 0; i < count; i++) {
+        struct consumer_current *current = &members[i].current;
+        for (uint32_t k = 0; k < current->assigned.count; k++)
+            assigned.items[assigned.count++] = current->assigned.items[k];
+        for (uint32_t k = 0; k < current->pending.count; k++) {
+            claims.items[claims.count] = current->pending.items[k];
+            claims.items[claims.count++].epoch = (int32_t)i;
+        }
+        current->pending.count = 0;
+    }
+    partition_set_sort(&assigned);
+    partition_set_sort(&claims);
+    for (uint32_t k = 0; k < claims.count; k++) {
+        struct partition_item item = claims.items[k];
+        struct consumer_current *current = &members[item.epoch].current;
+        if (partition_set_find(&assigned, item.topic, item.partition) != NULL) continue;
+        item.epoch = current->epoch;
+        current->pending.items[current->pending.count++] = item;
+        current->state = CONSUMER_UNREVOKED;
+    }
     return true;
+}
+
+/* The members as a consumer group would have them, in the order of the group's list. NULL: they
+ * are no consumers, or there is no memory. */
+static struct upgraded_member *read_members(const struct group *classic,
+                                            struct arena *arena,
+                                            int32_t epoch)
+{
+    if (!view_is(classic->protocol_type, "consumer")) return NULL;
+    struct upgraded_member *members = group_array(arena, classic->members.count, sizeof(*members));
+    uint32_t count = 0;
+    if (members == NULL) return NULL;
+    list_foreach (link, &classic->member_list)
+        if (!read_member(classic_member_at(link), arena, epoch, &members[count++])) return NULL;
+    return keep_revocations(arena, members, count) ? members : NULL;
+}
+
+bool conversion_is_revoking(const struct classic_member *member, struct arena *arena)
+{
+    const struct group *group = member->base.group;
+    struct upgraded_member alone = {0};
+    /* Spare most members the work on the whole group. */
+    if (!read_member(member, arena, group->epoch, &alone) ||
+        partition_set_covers(&alone.current.assigned, &alone.current.pending))
+        return false;
+    const struct upgraded_member *members = read_members(group, arena, group->epoch);
+    group_count_work(group);
+    for (uint32_t i = 0; members != NULL && i < group->members.count; i++)
+        if (view_equal(members[i].id, member->base.id)) return members[i].current.pending.count > 0;
+    return false;
+}
+
+/* The coordinator's assignments have no user data, which a custom assignor may depend on. The
+ * standard ones do not, though a librdkafka leader copies it there from the subscriptions. */
+static bool loses_user_data(const struct group *classic, const struct upgraded_member *members)
+{
+    static const char *const standard[] = {"range", "roundrobin", "sticky", "cooperative-sticky"};
+    for (size_t i = 0; i < ARRAY_SIZE(standard); i++)
+        if (view_is(classic_group_of(classic)->protocol, standard[i])) return false;
+    for (uint32_t i = 0; i < classic->members.count; i++)
+        if (members[i].has_user_data) return true;
+    return false;
 }
 
 static bool upgrade(const struct group *classic, struct step *step, struct consumer_group *draft)
 {
     struct groups *groups = classic->groups;
     struct engine_group *group = &draft->engine;
-    uint32_t count = 0;
+    uint32_t count = classic->members.count;
+    /* The generation is 0 during the first rebalance, but that epoch means that a member joins. */
+    int32_t epoch = MAX(classic->epoch, ENGINE_EPOCH_FIRST);
     if (!(groups->consumer_options.migration & CONSUMER_GROUP_UPGRADE) ||
-        !view_is(classic->protocol_type, "consumer") || classic_group_of(classic)->protocol.null ||
-        classic->members.count > groups->consumer_options.size_max)
+        count > groups->consumer_options.size_max)
         return false;
-    struct upgraded_member *members =
-        group_array(step->arena, classic->members.count, sizeof(*members));
-    if (members == NULL) return false;
-    list_foreach (link, &classic->member_list)
-        if (!upgrade_member(classic_member_at(link), step->arena, &members[count++])) return false;
+    struct upgraded_member *members = read_members(classic, step->arena, epoch);
+    if (members == NULL || loses_user_data(classic, members)) return false;
     if (classic_record_tombstone(classic, step) != STEP_DONE) return false;
 
     /* In Kafka's order. The generation becomes the group epoch. */
     uint32_t first = step->record_count;
-    struct consumer_group_metadata_value value = {.epoch = classic->epoch};
+    struct consumer_group_metadata_value value = {.epoch = epoch};
     for (uint32_t i = 0; i < count; i++)
         engine_record_put(group, step, ENGINE_MEMBER, members[i].id, &members[i].metadata);
     engine_record_put(group, step, ENGINE_GROUP, VIEW_NULL, &value);
     for (uint32_t i = 0; i < count; i++)
         consumer_record_put_target(group, step, members[i].id, &members[i].current.assigned);
-    engine_record_put_assignment(group, step, classic->epoch, 0);
+    engine_record_put_assignment(group, step, epoch, 0);
     for (uint32_t i = 0; i < count; i++)
         consumer_record_put_current(group, step, members[i].id, &members[i].current);
     if (step->unencodable) return false;

@@ -15,6 +15,10 @@ void conversion_set_classic(consumer_metadata *metadata,
                             const struct classic_member_spec *spec,
                             const struct consumer_subscription *subscription);
 
+/* Must this member of a classic group still give up partitions that are assigned to nobody? They
+ * get their next owner only when it joins again. False also if there is no memory. */
+bool conversion_is_revoking(const struct classic_member *member, struct arena *arena);
+
 /* As group_conversion.downgrade. `joining` is NULL, or a static classic member that replaces the
  * one that leaves; its JoinGroup `wait` then waits in the classic group. */
 bool conversion_downgrade(struct consumer_group *group,

@@ -317,13 +317,13 @@ static void join_refusals(void **state) /* 13.2, T168 */
 }
 
 /* A classic group with one member that holds foo 0, in generation 1. */
-static const char *classic(struct crig *rig, struct view assignment)
+static const char *classic_with(struct crig *rig, const char *protocol, struct view assignment)
 {
     static struct call call, synced;
     struct sync_group_request_sync_group_request_assignment item = {.assignment = assignment};
     struct sync_group_request in;
     struct step step;
-    assert_int_equal(join(rig, (struct wish){0}, &call), -1000);
+    assert_int_equal(join(rig, (struct wish){.protocol = protocol}, &call), -1000);
     crig_until(rig, 3000);
     take_answers(rig);
     assert_int_equal(call.join.generation_id, 1);
@@ -345,6 +345,11 @@ static const char *classic(struct crig *rig, struct view assignment)
     assert_true(synced.answered);
     assert_int_equal(classic_group_of(crig_group(rig))->state, CLASSIC_STABLE);
     return text_of(rig, call.join.member_id);
+}
+
+static const char *classic(struct crig *rig, struct view assignment)
+{
+    return classic_with(rig, "range", assignment);
 }
 
 static struct view foo_0(struct crig *rig)
@@ -399,7 +404,7 @@ static void no_upgrade(void **state) /* T103 */
     struct crig *rig = *state;
     static const uint8_t own[] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 7}; /* A strategy's byte. */
     crig_topic(rig, "foo", 2);
-    classic(rig, view_of(own, sizeof(own)));
+    classic_with(rig, "custom", view_of(own, sizeof(own)));
     assert_trace(crig_join(rig, "M", "foo"), "error 69 |");
     rig->options.migration = CONSUMER_GROUP_DOWNGRADE;
     crig_options_set(rig);

@@ -43,7 +43,23 @@ static bool target_is_free(const struct consumer_group *group, const struct cons
     return true;
 }
 
-static bool must_rejoin(const struct consumer_group *group,
+/* Have subscribed topics or their partitions changed since the group epoch began? Without members
+ * of the consumer protocol, nothing else would notice, because the classic ones have no leader. */
+static bool topics_have_changed(struct consumer_group *group)
+{
+    struct engine_group *engine = &group->engine;
+    struct groups *groups = engine->base.groups;
+    struct arena arena;
+    if (engine->topics_checked == groups->topics_version) return false;
+    arena_init(&arena, groups->mem, 0);
+    int64_t hash = consumer_topics_hash(group, &arena, &(struct consumer_edit){0});
+    bool is_known = !arena.failed;
+    arena_free(&arena);
+    if (is_known && hash == engine->metadata_hash) engine->topics_checked = groups->topics_version;
+    return is_known && hash != engine->metadata_hash;
+}
+
+static bool must_rejoin(struct consumer_group *group,
                         const struct consumer_member *member,
                         int64_t now_ms)
 {
@@ -54,7 +70,8 @@ static bool must_rejoin(const struct consumer_group *group,
             engine->applied_ms[ENGINE_ASSIGNMENT] + engine->type->assignment_interval_ms(engine))
         return true;
     if (member->current.epoch < engine->assignment_epoch || member->engine.revoking) return true;
-    return member->current.state == CONSUMER_UNRELEASED && target_is_free(group, member);
+    if (member->current.state == CONSUMER_UNRELEASED && target_is_free(group, member)) return true;
+    return topics_have_changed(group);
 }
 
 enum kafka_error mixed_group_heartbeat(struct consumer_group *group,
@@ -72,27 +89,38 @@ enum kafka_error mixed_group_heartbeat(struct consumer_group *group,
 
 /* ---- SyncGroup ------------------------------------------------------------------------------- */
 
+typedef struct consumer_group_member_metadata_value_classic_protocol stored_protocol;
+
+/* A classic member's protocol of that name, or its first one if `name` is null. NULL: none. */
+static const stored_protocol *find_protocol(const struct engine_member *member, struct view name)
+{
+    const struct consumer_group_member_metadata_value_classic_member_metadata *classic =
+        consumer_metadata_of(member)->classic_member_metadata;
+    for (int32_t i = 0; i < classic->supported_protocols.count; i++)
+        if (name.null || view_equal(classic->supported_protocols.items[i].name, name))
+            return &classic->supported_protocols.items[i];
+    return NULL;
+}
+
+/* The member may have joined before the upgrade, when the group chose any of its protocols. */
 static enum kafka_error sync_member(struct engine_member *member,
                                     const struct sync_group_request *in,
                                     struct group_wait *wait)
 {
     struct groups *groups = member->base.group->groups;
-    const struct consumer_group_member_metadata_value_classic_member_metadata *classic =
-        consumer_metadata_of(member)->classic_member_metadata;
-    bool named = classic->supported_protocols.count > 0;
-    struct view name = named ? classic->supported_protocols.items[0].name : VIEW_NULL;
-    struct view subscription = named ? classic->supported_protocols.items[0].metadata : VIEW_EMPTY;
+    const stored_protocol *protocol = find_protocol(member, in->protocol_name);
     if (in->generation_id != member->base.epoch) return KAFKA_ILLEGAL_GENERATION;
-    if ((!in->protocol_type.null && !view_is(in->protocol_type, "consumer")) ||
-        (!in->protocol_name.null && !view_equal(in->protocol_name, name)))
+    if (!in->protocol_type.null && !view_is(in->protocol_type, "consumer"))
         return KAFKA_INCONSISTENT_GROUP_PROTOCOL;
     if (member->group->assignment_epoch > member->base.epoch && !member->revoking)
         return ask_to_rejoin(member, groups->now_ms);
+    if (protocol == NULL) return KAFKA_INCONSISTENT_GROUP_PROTOCOL;
     wire_defaults(&wire_sync_group_response, wait->sync);
     wait->sync->protocol_type = VIEW("consumer");
-    wait->sync->protocol_name = arena_copy(wait->arena, classic_or_empty(name));
+    wait->sync->protocol_name = arena_copy(wait->arena, protocol->name);
     wait->sync->assignment = consumer_protocol_assigned(
-        wait->arena, groups->image, &consumer_member_of(member)->current.assigned, subscription);
+        wait->arena, groups->image, &consumer_member_of(member)->current.assigned,
+        protocol->metadata);
     if (wait->arena->failed) return KAFKA_COORDINATOR_NOT_AVAILABLE;
     group_timer_cancel(member->base.group, &consumer_member_of(member)->sync);
     engine_member_renew(member, groups->now_ms);
@@ -139,15 +167,6 @@ enum step_result mixed_group_leave(struct consumer_group *group,
 
 /* ---- JoinGroup ------------------------------------------------------------------------------- */
 
-static bool supports(const struct engine_member *member, struct view protocol)
-{
-    const struct consumer_group_member_metadata_value_classic_member_metadata *classic =
-        consumer_metadata_of(member)->classic_member_metadata;
-    for (int32_t i = 0; classic != NULL && i < classic->supported_protocols.count; i++)
-        if (view_equal(classic->supported_protocols.items[i].name, protocol)) return true;
-    return classic == NULL;
-}
-
 /* All classic members must support one of the request's protocols. */
 static bool protocols_fit(const struct group *group, const struct join_group_request *in)
 {
@@ -155,8 +174,11 @@ static bool protocols_fit(const struct group *group, const struct join_group_req
         return false;
     for (int32_t p = 0; p < in->protocols.count; p++) {
         bool all = true;
-        list_foreach (link, &group->member_list)
-            all = all && supports(engine_member_at(link), in->protocols.items[p].name);
+        list_foreach (link, &group->member_list) {
+            const struct engine_member *member = engine_member_at(link);
+            all = all &&
+                  (!member->classic || find_protocol(member, in->protocols.items[p].name) != NULL);
+        }
         if (all) return true;
     }
     return false;

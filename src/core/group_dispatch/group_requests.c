@@ -36,6 +36,24 @@ enum kafka_error group_heartbeat(struct groups *groups, const struct group_heart
     return KAFKA_UNKNOWN_MEMBER_ID;
 }
 
+/* A static member returns without a rebalance. But if it was revoking partitions, only the
+ * rebalance that it owed the group can give them an owner. */
+static enum step_result join_classic(struct groups *groups,
+                                     struct step *step,
+                                     const struct group_join *in,
+                                     struct group_wait *wait)
+{
+    struct classic_group *group = classic_group_of(groups_find(groups, in->request->group_id));
+    if (group != NULL && group->state == CLASSIC_STABLE && in->request->member_id.size == 0) {
+        const struct group_member *old =
+            group_find_instance(&group->base, in->request->group_instance_id);
+        if (old != NULL && conversion_is_revoking(classic_member_of(old), step->arena))
+            classic_prepare_rebalance(group, step);
+        if (step->arena->failed) return STEP_E_MEMORY;
+    }
+    return classic_group_join(groups, step, in, wait);
+}
+
 enum step_result group_join(struct groups *groups,
                             struct step *step,
                             const struct group_join *in,
@@ -54,7 +72,7 @@ enum step_result group_join(struct groups *groups,
     if (error != KAFKA_NONE)
         classic_respond_join_error(groups, wait, error, id);
     else if (group == NULL || is_classic(group))
-        return classic_group_join(groups, step, in, wait);
+        return join_classic(groups, step, in, wait);
     else if (group->members.count > 0 && as_consumer(group) != NULL)
         return mixed_group_join(as_consumer(group), step, in, wait);
     else if (group->members.count > 0 || group->type->subscribed == NULL)
