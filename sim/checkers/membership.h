@@ -57,6 +57,7 @@ struct membership {
     int64_t slack_us;      /* From the sending of a request to its arrival, at most. */
     bool limited;          /* Its members have a quota: few requests of theirs are in flight. */
     bool mixed;            /* Both protocols: each member has an epoch of its own. */
+    bool cooperative;      /* Its classic members keep their partitions while they join. */
     int32_t generation;    /* The newest that a classic member has an assignment of. */
     int64_t generation_us; /* When that was told first. */
     int64_t loaded_us;     /* When its coordinator was known to have loaded it; see below. */

@@ -1,6 +1,8 @@
 /* actor_classic.c - a group member that uses JoinGroup, SyncGroup, Heartbeat and LeaveGroup.
  *
- * It gives up its partitions before it joins (eager rebalancing). The leader assigns in turn. */
+ * An eager member gives up its partitions before it joins. A cooperative one reports them, gives up
+ * those that its next assignment lacks after a while, and then joins again. The leader assigns in
+ * turn, but withholds a partition that another member reports. */
 #include <stdio.h>
 
 #include "gen/consumer_protocol_assignment.h"
@@ -40,18 +42,46 @@ static uint32_t known_topics(const struct world *world)
     return count;
 }
 
+/* Give up what a member must not take into a rebalance. Returns the number of topics it reports. */
+static int32_t keep_partitions(struct member *member,
+                               struct consumer_protocol_subscription_topic_partition *topics,
+                               int32_t partitions[HISTORY_TOPICS_MAX][HISTORY_PARTITIONS_MAX])
+{
+    const struct history *history = &member->actor.world->history;
+    const struct membership_seat *seat = member->seat;
+    int32_t count = 0;
+    for (uint32_t log = 0; log < HISTORY_LOGS_MAX; log++)
+        member->reported[log] = member->membership->cooperative && seat->owns[log] &&
+                                member->target[log] && seat->wants[log / HISTORY_PARTITIONS_MAX];
+    member_owns(member, member->reported);
+    member->revoke_ms = 0;
+    for (uint32_t t = 0; t < HISTORY_TOPICS_MAX; t++) {
+        struct consumer_protocol_subscription_topic_partition topic = {
+            .topic = view_of_string(history->topics[t].name), .partitions.items = partitions[t]};
+        for (int32_t p = 0; p < history->topics[t].partitions; p++)
+            if (member->reported[history_log_of(t, p)]) partitions[t][topic.partitions.count++] = p;
+        if (topic.partitions.count > 0) topics[count++] = topic;
+    }
+    return count;
+}
+
 static void join(struct member *member)
 {
     const struct world *world = member->actor.world;
     struct view topics[HISTORY_TOPICS_MAX];
     uint8_t bytes[MESSAGE_BYTES];
     uint8_t user_data[4];
-    member_owns(member, NULL);
+    struct consumer_protocol_subscription_topic_partition owned[HISTORY_TOPICS_MAX];
+    int32_t partitions[HISTORY_TOPICS_MAX][HISTORY_PARTITIONS_MAX];
+    int32_t owned_count = keep_partitions(member, owned, partitions);
     membership_joins(member->membership, member->index, actor_now_us(&member->actor));
     member->known_topics = known_topics(world);
     store_be32(user_data, member->rejoins);
-    struct consumer_protocol_subscription subscription = {
-        .topics.items = topics, .user_data = view_of(user_data, sizeof(user_data))};
+    struct consumer_protocol_subscription subscription = {.topics.items = topics,
+                                                          .user_data =
+                                                              view_of(user_data, sizeof(user_data)),
+                                                          .owned_partitions.items = owned,
+                                                          .owned_partitions.count = owned_count};
     for (uint32_t t = 0; t < HISTORY_TOPICS_MAX; t++)
         if (member->seat->wants[t])
             topics[subscription.topics.count++] = view_of_string(world->history.topics[t].name);
@@ -71,7 +101,9 @@ static void join(struct member *member)
 }
 
 /* Bit t: the member subscribes to topic t. */
-static uint32_t read_subscription(struct member *leader, struct view bytes)
+static uint32_t read_subscription(struct member *leader,
+                                  struct view bytes,
+                                  bool owns[HISTORY_LOGS_MAX])
 {
     struct history *history = &leader->actor.world->history;
     struct consumer_protocol_subscription subscription;
@@ -85,6 +117,12 @@ static uint32_t read_subscription(struct member *leader, struct view bytes)
         int32_t log = history_find_log(history, subscription.topics.items[i], (struct uuid){0}, 0);
         if (log >= 0) topics |= 1U << (uint32_t)log / HISTORY_PARTITIONS_MAX;
     }
+    for (int32_t i = 0; i < subscription.owned_partitions.count; i++) {
+        const struct consumer_protocol_subscription_topic_partition *topic =
+            &subscription.owned_partitions.items[i];
+        (void)group_mark(leader->group, owns, topic->topic, (struct uuid){0},
+                         topic->partitions.items, topic->partitions.count);
+    }
     return topics;
 }
 
@@ -95,10 +133,11 @@ static void assign(struct member *leader,
 {
     const struct history *history = &leader->actor.world->history;
     uint32_t subscriptions[MEMBERS_MAX] = {0};
+    bool owns[MEMBERS_MAX][HISTORY_LOGS_MAX] = {};
     uint32_t all = 0;
     int32_t next = 0;
     for (int32_t i = 0; i < in->members.count; i++)
-        all |= subscriptions[i] = read_subscription(leader, in->members.items[i].metadata);
+        all |= subscriptions[i] = read_subscription(leader, in->members.items[i].metadata, owns[i]);
     memset(owners, -1, HISTORY_LOGS_MAX * sizeof(owners[0]));
     for (uint32_t t = 0; t < HISTORY_TOPICS_MAX; t++) {
         if (!history->topics[t].known || (all & 1U << t) == 0) continue;
@@ -108,6 +147,9 @@ static void assign(struct member *leader,
             owners[history_log_of(t, p)] = next++ % in->members.count;
         }
     }
+    for (uint32_t log = 0; log < HISTORY_LOGS_MAX; log++)
+        for (int32_t i = 0; i < in->members.count; i++)
+            if (owns[i][log] && owners[log] != i) owners[log] = -1;
 }
 
 static struct view encode_assignment(const struct history *history,
@@ -168,6 +210,10 @@ static void send_heartbeat(struct member *member, const char *id, int32_t genera
 static void heartbeat(struct member *member)
 {
     int64_t now_ms = actor_now_ms(&member->actor);
+    if (member->revoke_ms != 0 && now_ms >= member->revoke_ms) {
+        member->state = MEMBER_JOINING;
+        return;
+    }
     if (now_ms < member->heartbeat_ms || member->call_count > 1) return;
     member->heartbeat_ms = now_ms + member->interval_ms;
     send_heartbeat(member, member->seat->member_id, member->seat->epoch, false);
@@ -233,12 +279,32 @@ static void on_join(struct member *member,
                    (const char *)in->member_id.data);
     member->actor.next_ms = 0;
     if (in->error_code != KAFKA_NONE) return;
+    /* It may have expired, and a consumer group then takes it as a new member with the same id. */
+    if (member->membership->cooperative &&
+        actor_now_us(&member->actor) >= seat->good_us + (int64_t)seat->patience_ms * 1000)
+        member_owns(member, NULL);
     /* The first join begins a session. Rejoining a stable group does not extend it, as in Kafka. */
     if (!seat->in && member->unanswered == 0) member_renew(member, call);
     if (!seat->in)
         membership_joined(member->membership, member->index, call->restarts, call->sent_us,
                           actor_now_us(&member->actor));
     send_sync(member, in);
+}
+
+static void take_assignment(struct member *member, const bool logs[HISTORY_LOGS_MAX])
+{
+    struct actor *actor = &member->actor;
+    bool owned[HISTORY_LOGS_MAX];
+    bool revokes = false;
+    for (uint32_t log = 0; log < HISTORY_LOGS_MAX; log++) {
+        member->target[log] = logs[log];
+        owned[log] = logs[log] || member->seat->owns[log];
+        revokes = revokes || (member->reported[log] && !logs[log]);
+    }
+    member_owns(member, owned);
+    if (revokes)
+        member->revoke_ms =
+            actor_now_ms(actor) + 1 + chance_below(&actor->chance, group_unit_ms(actor->world));
 }
 
 static void on_sync(struct member *member,
@@ -264,7 +330,7 @@ static void on_sync(struct member *member,
     for (uint32_t i = 0; i < member->membership->seat_count; i++)
         if (i == member->index || !member->membership->mixed)
             commits_fence(&member->group->commits, i, call->epoch, now_us);
-    member_owns(member, logs);
+    take_assignment(member, logs);
     world->counts[COUNT_CLASSIC_ASSIGNMENTS]++;
 }
 

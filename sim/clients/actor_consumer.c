@@ -195,9 +195,12 @@ static void on_success(struct member *member,
 
 static void on_error(struct member *member, const struct member_call *call, int16_t error)
 {
-    if (error == KAFKA_UNRELEASED_INSTANCE_ID ||
-        (error == KAFKA_GROUP_ID_NOT_FOUND && call->epoch == EPOCH_JOIN))
-        actor_pause(&member->actor, 300); /* Its predecessor is still in; or a classic group. */
+    if (error == KAFKA_UNRELEASED_INSTANCE_ID)
+        actor_pause(&member->actor, 300); /* Its predecessor is still in. */
+    else if (error == KAFKA_GROUP_ID_NOT_FOUND && call->epoch == EPOCH_JOIN)
+        history_violation(&member->actor.world->history,
+                          "%s: %s gets a fatal error instead of converting the classic group",
+                          member->membership->name, member->actor.name);
     else if (error != KAFKA_UNKNOWN_MEMBER_ID && error != KAFKA_FENCED_INSTANCE_ID &&
              error != KAFKA_FENCED_MEMBER_EPOCH && error != KAFKA_GROUP_ID_NOT_FOUND)
         member_failed(member, error);

@@ -47,6 +47,8 @@ struct member {
     int16_t versions[API_CONSUMER_GROUP_HEARTBEAT + 1];
     uint32_t session_ms, rebalance_ms, interval_ms;
     int64_t heartbeat_ms, action_ms; /* When each is due. */
+    bool target[HISTORY_LOGS_MAX];   /* The assignment. */
+    int64_t revoke_ms;               /* When it gives up what is not in `target`; 0: nothing. */
 
     /* An identity that was told it is no member, and still sends some heartbeats. */
     struct {
@@ -58,12 +60,11 @@ struct member {
     /* Classic protocol. */
     uint32_t rejoins; /* Forced rebalances; sent as user data. */
     int64_t rejoin_ms;
-    uint32_t known_topics; /* When it joined. */
+    uint32_t known_topics;           /* When it joined. */
+    bool reported[HISTORY_LOGS_MAX]; /* What it owned then. */
 
     /* Consumer protocol. */
-    bool target[HISTORY_LOGS_MAX]; /* The assignment. */
-    int64_t revoke_ms;             /* When it gives up what is not in `target`; 0: nothing. */
-    const char *regex;             /* Its pattern; NULL: it subscribes by name. */
+    const char *regex;                      /* Its pattern; NULL: it subscribes by name. */
     bool send_all, send_topics, send_owned; /* Fields of the next heartbeat. */
 };
 

@@ -34,6 +34,7 @@ static void add_groups(struct world *world, struct chance *chance)
         struct group *group = actor_describer_add(world, i);
         group->membership.limited = world->features[FEATURE_QUOTAS];
         group->membership.mixed = classic && consumer;
+        group->membership.cooperative = group->membership.mixed && chance_percent(chance, 70);
         for (uint32_t members = 1 + chance_below(chance, 4); members > 0; members--)
             if (classic && (!consumer || chance_percent(chance, 50)))
                 actor_classic_add(group);
