@@ -16,9 +16,13 @@ class Server:
         self.input, self.output = process.stdin, process.stdout
         self.address: str = json.loads(self.output.readline())["bootstrap"]
 
-    def control(self, line: str) -> dict[str, Any]:
+    def reply(self, line: str) -> dict[str, Any]:
         print(line, file=self.input, flush=True)
         reply: dict[str, Any] = json.loads(self.output.readline())
+        return reply
+
+    def control(self, line: str) -> dict[str, Any]:
+        reply = self.reply(line)
         assert reply["ok"], (line, reply)
         return reply
 
