@@ -10,6 +10,7 @@ from topic_client import ask, create, wait_until_applied
 UNKNOWN_MEMBER_ID, INCONSISTENT_GROUP_PROTOCOL, REBALANCE_IN_PROGRESS = 25, 23, 27
 STICKY, ALL, HOUR_MS = "cooperative-sticky", [0, 1, 2, 3], 3600000
 SETTINGS = {"offsets.topic.num.partitions": 1, "group.consumer.assignment.interval.ms": 0, "group.initial.rebalance.delay.ms": 0}
+NULL = struct.pack(">i", -1)
 numbers = itertools.count()
 
 
@@ -51,7 +52,7 @@ class Classic:
         self.connection, self.group, self.assignors, self.instance, self.id = Connection(group.node.port), group, assignors, instance, ""
 
     def send_join(self, owned=()):
-        subscription = b"\0\1" + self.group.topics() + struct.pack(">i", -1) + self.group.partitions(owned)
+        subscription = b"\0\1" + self.group.topics() + NULL + self.group.partitions(owned)
         self.connection.send("JoinGroup", 5 if self.instance else 3, {
             "GroupId": self.group.name, "SessionTimeoutMs": HOUR_MS // 2, "RebalanceTimeoutMs": HOUR_MS, "MemberId": self.id, "GroupInstanceId": self.instance,
             "ProtocolType": "consumer", "Protocols": [{"Name": name, "Metadata": subscription} for name in self.assignors]})
@@ -66,7 +67,7 @@ class Classic:
     def join(self, owned=()):
         return self.send_join(owned).receive_join()
 
-    def sync(self, plan=None, user_data=struct.pack(">i", -1)):
+    def sync(self, plan=None, user_data=NULL):
         assignments = [{"MemberId": member.id, "Assignment": b"\0\1" + self.group.partitions(indexes) + user_data} for member, indexes in (plan or {}).items()]
         return self.group.ask("SyncGroup", 5, GenerationId=self.generation, MemberId=self.id, GroupInstanceId=self.instance, ProtocolType="consumer",
                               ProtocolName=self.protocol, Assignments=assignments)
