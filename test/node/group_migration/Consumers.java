@@ -31,7 +31,7 @@ public class Consumers {
     public static class SlowRange extends RangeAssignor {
         @Override
         public GroupAssignment assign(Cluster cluster, GroupSubscription members) {
-            delay();
+            stall("assigning");
             return super.assign(cluster, members);
         }
     }
@@ -39,27 +39,26 @@ public class Consumers {
     public static class SlowSticky extends CooperativeStickyAssignor {
         @Override
         public GroupAssignment assign(Cluster cluster, GroupSubscription members) {
-            delay();
+            stall("assigning");
             return super.assign(cluster, members);
         }
     }
 
-    static void delay() {
-        if (!(Thread.currentThread() instanceof Member member)) return;
-        long end = System.nanoTime() + member.delayMs * 1_000_000;
-        while (!member.crashes && System.nanoTime() < end) LockSupport.parkNanos(end - System.nanoTime());
+    static void stall(String activity) {
+        if (!(Thread.currentThread() instanceof Member member) || !activity.equals(member.stallsIn)) return;
+        member.report("stalls", activity);
+        while (activity.equals(member.stallsIn)) LockSupport.park();
     }
 
     static class Member extends Thread implements ConsumerRebalanceListener {
         final String name;
-        final long delayMs;
         final Map<String, Object> settings = new HashMap<>();
         volatile boolean stops, crashes;
+        volatile String stallsIn;
 
         Member(String[] words) {
             name = words[1];
-            delayMs = Long.parseLong(words[2]);
-            for (int i = 3; i < words.length; i++) settings.put(words[i].split("=")[0], words[i].split("=")[1]);
+            for (int i = 2; i < words.length; i++) settings.put(words[i].split("=")[0], words[i].split("=")[1]);
             settings.computeIfPresent("partition.assignment.strategy",
                 (_, names) -> List.of(names.toString().split(",")).stream().map(ASSIGNORS::get).toList());
         }
@@ -83,7 +82,7 @@ public class Consumers {
 
         @Override
         public void onPartitionsRevoked(Collection<TopicPartition> partitions) {
-            if (!partitions.isEmpty()) delay();
+            if (!partitions.isEmpty()) stall("revoking");
             report("revoked", partitions);
         }
 
@@ -119,9 +118,11 @@ public class Consumers {
             if (words[0].equals("start")) {
                 members.computeIfAbsent(words[1], _ -> new Member(words)).start();
             } else {
-                Member member = members.remove(words[1]);
+                Member member = members.get(words[1]);
                 member.crashes = words[0].equals("crash");
-                member.stops = true;
+                member.stops = member.crashes || words[0].equals("stop");
+                member.stallsIn = words[0].equals("stall") ? words[2] : null;
+                if (member.stops) members.remove(words[1]);
                 LockSupport.unpark(member);
             }
         });

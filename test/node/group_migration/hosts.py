@@ -1,7 +1,8 @@
 """Two long-lived processes that run any number of real consumers: one for Java, one for librdkafka.
 
-They read the commands `start NAME DELAY_MS SETTING=VALUE...`, `stop NAME` and `crash NAME`. A consumer subscribes to the topic that has its group's name, and
-takes DELAY_MS to revoke partitions. They write the events `NAME assigned|revoked|lost PARTITION...`, `NAME warning|fatal TEXT` and `NAME closed`.
+They read the commands `start NAME SETTING=VALUE...`, `stop NAME`, `crash NAME`, `stall NAME revoking|assigning` and `proceed NAME`. A consumer subscribes to
+the topic that has its group's name. After `stall`, it blocks when it next revokes partitions, or when Java's leader computes an assignment.
+They write the events `NAME assigned|revoked|lost PARTITION...`, `NAME stalls|warning|fatal TEXT` and `NAME closed`.
 
 All events go into one pipe, from within the consumers' callbacks. So their order is the real one, however slow the machine is.
 """

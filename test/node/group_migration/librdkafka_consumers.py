@@ -2,7 +2,6 @@
 import multiprocessing
 import os
 import sys
-import time
 
 from confluent_kafka import Consumer, KafkaError, KafkaException
 
@@ -11,11 +10,13 @@ def report(name, event, *details):
     os.write(1, " ".join([name, event, *map(str, details)]).replace("\n", " ").encode() + b"\n")
 
 
-def consume(name, delay_ms, settings, stops):
-    def callback(event, seconds=0):
+def consume(name, settings, stops, proceeds):
+    def callback(event):
         def call(_, partitions):
+            if partitions and event == "revoked" and not proceeds.is_set():
+                report(name, "stalls", "revoking")
+                proceeds.wait()
             if partitions:
-                time.sleep(seconds)
                 report(name, event, *sorted(found.partition for found in partitions))
         return call
 
@@ -24,7 +25,7 @@ def consume(name, delay_ms, settings, stops):
 
     consumer = Consumer({**settings, "error_cb": on_error})
     try:
-        consumer.subscribe([settings["group.id"]], on_assign=callback("assigned"), on_revoke=callback("revoked", delay_ms / 1000), on_lost=callback("lost"))
+        consumer.subscribe([settings["group.id"]], on_assign=callback("assigned"), on_revoke=callback("revoked"), on_lost=callback("lost"))
         while not stops.is_set():
             if (message := consumer.poll(0.1)) is not None and message.error():
                 on_error(message.error())
@@ -38,14 +39,20 @@ def main():
     context, running = multiprocessing.get_context("fork"), {}
     for command, name, *words in map(str.split, sys.stdin):
         if command == "start":
-            stops = context.Event()
-            process = context.Process(target=consume, args=(name, int(words[0]), dict(word.split("=") for word in words[1:]), stops), daemon=True)
+            stops, proceeds = context.Event(), context.Event()
+            proceeds.set()
+            process = context.Process(target=consume, args=(name, dict(word.split("=") for word in words), stops, proceeds), daemon=True)
             process.start()
-            running[name] = process, stops
+            running[name] = process, stops, proceeds
             continue
-        process, stops = running.pop(name)
-        if command == "stop":
+        process, stops, proceeds = running.pop(name) if command in ("stop", "crash") else running[name]
+        if command == "stall":
+            proceeds.clear()
+        elif command == "proceed":
+            proceeds.set()
+        elif command == "stop":
             stops.set()
+            proceeds.set()
         else:
             process.kill()
             process.join()

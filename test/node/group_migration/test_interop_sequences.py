@@ -56,7 +56,7 @@ class Sequence:
         self.assignor = self.random.choice(["range", "cooperative-sticky", "cooperative-sticky"])
         self.is_static = self.random.random() < 0.25
         self.running, self.open, self.crashed = [], set(), set()  # The last two have names.
-        self.partitions, self.owners = 6, {}
+        self.partitions, self.owners, self.stalled = 6, {}, set()
         self.counts, self.trace, self.group_type = collections.Counter(), [], None
 
     # The model
@@ -70,6 +70,9 @@ class Sequence:
         if event == "assigned":
             if shared := [partition for partition in details if self.owners.setdefault(partition, name) != name]:
                 raise Violation(f"a partition has two owners: {shared[0]} belongs to {self.owners[shared[0]]} and {name}")
+        elif event == "stalls":
+            self.stalled.add(name)
+            self.counts[f"stalls while {details[0]}"] += 1
         elif event != "warning":
             self.owners = {partition: owner for partition, owner in self.owners.items() if owner != name or (details and partition not in details)}
         if event == "crashed":
@@ -133,13 +136,27 @@ class Sequence:
             chosen["partition.assignment.strategy"] = draw.choice(ASSIGNORS[self.assignor][library])
         if consumer.instance:
             chosen["group.instance.id"] = consumer.instance
-        delay_ms = draw.choice([0, 300, 900])
-        self.trace.append(f"start {name.partition('/')[2]}: {library} with a delay of {delay_ms} ms, {chosen}")
+        self.trace.append(f"start {name.partition('/')[2]}: {library}, {chosen}")
         settings = {"bootstrap.servers": self.server.address, "group.id": self.group, "client.id": name, "enable.metrics.push": "false",
                     **LIBRARIES[library], **(CLASSIC if protocol == "classic" else {}), **chosen}
-        self.hosts.send(library, "start", name, delay_ms, *(f"{key}={value}" for key, value in settings.items()))
+        self.hosts.send(library, "start", name, *(f"{key}={value}" for key, value in settings.items()))
         self.running.append(consumer)
         self.open.add(name)
+        if draw.random() < 0.85:
+            self.wait_until(lambda: any(found == (consumer.instance or name) for found, _, _ in self.describe()[1]), "a consumer does not join")
+
+    def stall(self):
+        """A slow application keeps the next rebalance open for the steps that follow."""
+        for consumer in self.running:
+            activity = self.random.choice(["revoking", "revoking", "assigning"]) if consumer.library == "java" else "revoking"
+            self.trace.append(f"stall {consumer.name.partition('/')[2]} when {activity}")
+            self.hosts.send(consumer.library, "stall", consumer.name, activity)
+
+    def proceed(self):
+        self.trace.append("all proceed")
+        for consumer in self.running:
+            self.hosts.send(consumer.library, "proceed", consumer.name)
+        self.stalled.clear()
 
     def end(self, how):
         [consumer] = self.random.choices(self.running, [3 if consumer.protocol == "consumer" else 1 for consumer in self.running])
@@ -158,6 +175,7 @@ class Sequence:
 
     def restart(self):
         old = self.end(self.random.choice(["stop", "stop", "crash"]))
+        self.proceed()
         self.wait_until(lambda: old.name not in self.open, "a consumer does not close")
         for name, member_id, epoch in self.describe()[1]:
             # The consumer protocol refuses an instance id until its owner has left or expired.
@@ -173,18 +191,30 @@ class Sequence:
         assert result["ErrorCode"] == 0, result
 
     def settle(self):
+        self.proceed()
         self.trace.append("wait until every partition has an owner")
         self.wait_until(lambda: self.expire_the_dead() and len(self.owners) == self.partitions * bool(self.running), "a partition stays without an owner")
+        if self.random.random() < 0.7:
+            self.stall()
+
+    def let_rebalance_advance(self):
+        """Until a consumer stalls or the group is stable. It need not get that far."""
+        for _ in range(20):
+            self.watch(0.1)
+            if self.stalled or (self.describe()[0] == "Stable" and len(self.owners) == self.partitions):
+                return
 
     def step(self):
         has_members = bool(self.running)
         # The static leader of a classic group misses partitions that were added while it was away (KIP-814).
         weights = {self.start: 12 * (CONSUMERS_MAX - len(self.running)), self.stop: 8 * has_members, self.crash: 4 * has_members, self.restart: 6 * has_members,
-                   self.expire_the_dead: 4, self.add_partition: 0 if self.is_static else 1, self.settle: 8}
+                   self.expire_the_dead: 4, self.add_partition: 0 if self.is_static else 1, self.proceed: 2,
+                   self.settle: (8 if self.owners else 40) * has_members}
         [step] = self.random.choices(list(weights), list(weights.values()))
         step()
         self.counts[step.__name__] += 1
-        self.watch(self.random.choice([0, 0.1, 0.3, 0.6, 1]))
+        if self.random.random() < 0.7 and self.running:
+            self.let_rebalance_advance()
         self.counts[f"steps in state {self.describe()[0]}"] += 1
 
     def take_steps(self):
