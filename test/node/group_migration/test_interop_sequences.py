@@ -21,8 +21,8 @@ from dohle import DEADLINE_SECONDS, SEED
 from kmsg import Connection
 from topic_client import create
 
-STEPS, CONSUMERS_MAX = 14, 4
-SERVER = {"offsets.topic.num.partitions": 4, "group.initial.rebalance.delay.ms": 300, "group.consumer.assignment.interval.ms": 100,
+MOVES, CONSUMERS_MAX = 2, 4
+SERVER = {"offsets.topic.num.partitions": 4, "group.initial.rebalance.delay.ms": 1000, "group.consumer.assignment.interval.ms": 100,
           "group.consumer.heartbeat.interval.ms": 500, "group.consumer.min.heartbeat.interval.ms": 500,  # Also librdkafka's timeout for the response.
           "group.consumer.session.timeout.ms": 600000, "group.consumer.max.session.timeout.ms": 600000}
 # A consumer that crashes just after it got its member id holds up a rebalance for one session.
@@ -127,9 +127,7 @@ class Sequence:
         draw = self.random
         self.counts["consumers"] += 1
         name, library = f"{self.group}/{self.counts['consumers']}", library or draw.choice(["java", "java", "librdkafka"])
-        # A group converts when its first member with the consumer protocol comes, and when its last one goes. So those are few.
-        has_classic = any(consumer.protocol == "classic" for consumer in self.running)
-        protocol = protocol or ("consumer" if draw.random() < (0.45 if has_classic else 0.15) else "classic")
+        protocol = protocol or draw.choice(["classic", "classic", "consumer"])
         consumer = Consumer(name, library, protocol, instance or (f"instance-{self.counts['consumers']}" if self.is_static else None))
         chosen = {"group.protocol": protocol}
         if protocol == "classic":
@@ -158,8 +156,8 @@ class Sequence:
             self.hosts.send(consumer.library, "proceed", consumer.name)
         self.stalled.clear()
 
-    def end(self, how):
-        [consumer] = self.random.choices(self.running, [3 if consumer.protocol == "consumer" else 1 for consumer in self.running])
+    def end(self, how, consumer=None):
+        consumer = consumer or self.random.choice(self.running)
         self.running.remove(consumer)
         self.trace.append(f"{how} {consumer.name.partition('/')[2]}")
         if how == "crash":
@@ -194,32 +192,46 @@ class Sequence:
         self.proceed()
         self.trace.append("wait until every partition has an owner")
         self.wait_until(lambda: self.expire_the_dead() and len(self.owners) == self.partitions * bool(self.running), "a partition stays without an owner")
-        if self.random.random() < 0.7:
+        if self.random.random() < 0.85:
             self.stall()
 
     def let_rebalance_advance(self):
         """Until a consumer stalls or the group is stable. It need not get that far."""
+        stalled = set(self.stalled)
         for _ in range(20):
             self.watch(0.1)
-            if self.stalled or (self.describe()[0] == "Stable" and len(self.owners) == self.partitions):
+            if self.stalled - stalled or (self.describe()[0] == "Stable" and len(self.owners) == self.partitions):
                 return
 
-    def step(self):
-        has_members = bool(self.running)
-        # The static leader of a classic group misses partitions that were added while it was away (KIP-814).
-        weights = {self.start: 12 * (CONSUMERS_MAX - len(self.running)), self.stop: 8 * has_members, self.crash: 4 * has_members, self.restart: 6 * has_members,
-                   self.expire_the_dead: 4, self.add_partition: 0 if self.is_static else 1, self.proceed: 2,
-                   self.settle: (8 if self.owners else 40) * has_members}
-        [step] = self.random.choices(list(weights), list(weights.values()))
-        step()
+    def take(self, step, *arguments):
+        step(*arguments)
         self.counts[step.__name__] += 1
-        if self.random.random() < 0.7 and self.running:
+        if self.random.random() < 0.85 and self.running:
             self.let_rebalance_advance()
         self.counts[f"steps in state {self.describe()[0]}"] += 1
 
+    def take_any(self, count):
+        for _ in range(count):
+            has_members = bool(self.running)
+            # The static leader of a classic group misses partitions that were added while it was away (KIP-814).
+            weights = {self.start: 8 * (len(self.running) < CONSUMERS_MAX), self.stop: 4 * has_members, self.crash: 4 * has_members,
+                       self.restart: 6 * has_members, self.expire_the_dead: 2, self.add_partition: 0 if self.is_static else 2, self.proceed: 2, self.settle: 4}
+            self.take(*self.random.choices(list(weights), list(weights.values())))
+
     def take_steps(self):
-        for _ in range(STEPS):
-            self.step()
+        """A group converts only when its first member with the consumer protocol comes, and when its last one goes. Uniform steps would rarely get there."""
+        draw = self.random
+        for _ in range(MOVES):
+            if not self.running:
+                self.take(self.start, "classic")
+            if draw.random() < 0.85:
+                self.take(self.settle)
+                self.take(*draw.choice([(self.start, "classic")] * 3 + [(self.stop,)] * (len(self.running) > 1)))
+            self.take_any(draw.choice([0, 0, 1]))
+            self.take(self.start, "consumer")
+            self.take_any(draw.randrange(4))
+            for consumer in [consumer for consumer in self.running if consumer.protocol == "consumer"]:
+                self.take(self.end, draw.choice(["stop", "stop", "crash"]), consumer)
         self.settle()
 
     def warm_up(self):
