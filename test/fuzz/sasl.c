@@ -28,7 +28,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size < 1 || size > 65536) return 0;
     struct mem mem;
-    struct jaas_option alice = {NULL, JAAS_PLAIN, VIEW("user_alice"), VIEW("secret")};
+    struct jaas_option alice = {NULL, JAAS_PLAIN, VIEW("user_alice"), VIEW("secret"), false};
     struct jwt_validator validator = {
         .subject_claim = VIEW("sub"), .scope_claim = VIEW("scope"), .required_scope = VIEW("a")};
     struct sasl_profile profile = {
