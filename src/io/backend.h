@@ -4,6 +4,7 @@
 #pragma once
 
 #include "io/device.h"
+#include "io/inodes.h"
 #include "io/io.h"
 #include "io/resolve.h"
 
@@ -72,6 +73,8 @@ struct io_backend {
     int (*mkdir)(struct io *io, const char *path);
     int (*rmdir)(struct io *io, const char *path);
     int (*space)(struct io *io, const char *path, struct io_space *out);
+    /* NULL: they are unlimited. Otherwise it leaves `out` as it is if it cannot tell. */
+    void (*inodes)(const char *path, struct io_inodes *out);
     enum io_filesystem (*filesystem)(struct io *io, const char *path);
     bool (*watches)(struct io *io, struct io_file *witness, const struct io_file *file);
     int (*sync_closed)(struct io *io, struct io_file *witness, const char *paths);

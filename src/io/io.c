@@ -392,6 +392,13 @@ int io_disk_truncate(struct io *io, struct io_file *file, uint64_t size)
     return (int)counted(io, io->backend->truncate(io, file, size));
 }
 
+struct io_inodes io_disk_inodes(struct io *io, const char *path)
+{
+    struct io_inodes inodes = {UINT64_MAX, UINT64_MAX};
+    if (io->backend->inodes != NULL) io->backend->inodes(path, &inodes);
+    return inodes;
+}
+
 uint32_t io_disk_shrink_unit_bytes(struct io *io)
 {
     return io->backend->shrink_unit_bytes(io);

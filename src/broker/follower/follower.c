@@ -7,7 +7,6 @@
 #include "broker/replica/replica.h"
 #include "broker/tier/tier.h"
 #include "broker/tier/tier_read.h"
-#include "core/tier/remote_record.h"
 #include "gen/tags/fetch_unsent.h"
 #include "log/compaction/deletions.h"
 #include "log/log_missing_head.h"
@@ -710,8 +709,6 @@ static bool append(struct follower *follower, struct view records, struct buf *b
         .leader_epoch = follower->leader_epoch,
         .wall_ms = io_wall_ms(replica->node->io),
         .origin = LOG_FOLLOWER,
-        /* No tiered log can free space until its copy is committed there. */
-        .last_room = view_equal(log_topic(replica->log), VIEW(REMOTE_METADATA_TOPIC)),
         .produce_version = INT16_MAX,
     };
     struct log_appended appended;

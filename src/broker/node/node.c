@@ -200,7 +200,7 @@ static uint32_t node_logs_full(const struct node *node)
 {
     uint32_t full = 0;
     for (uint32_t i = 0; i < node_dir_count(&node->options); i++)
-        full += logs_dir_full_on_node(node->logs, i);
+        full += logs_dir_full(node->logs, i);
     return full;
 }
 

@@ -7,7 +7,6 @@
 #include "broker/replica/replica.h"
 #include "broker/replica/replica_request.h"
 #include "core/metadata/copies.h"
-#include "core/tier/remote_record.h"
 #include "log/directory/activity.h"
 #include "log/shared_ids.h"
 #include "net/limits/receive_budget.h"
@@ -349,9 +348,6 @@ void produce_append(struct produce_part *part)
             .wall_ms = io_wall_ms(node->io),
             .origin = LOG_CLIENT,
             .produce_version = request->version,
-            /* No tiered log can free space until its copy is recorded there. */
-            .last_room =
-                view_equal(log_topic(part->wait.replica->log), VIEW(REMOTE_METADATA_TOPIC)),
             .keeps_offsets = part->keeps_offsets,
             .prepared = &part->prepared,
         };

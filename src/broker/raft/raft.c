@@ -92,7 +92,8 @@ const char *raft_error_text(int result)
     switch (result) {
     case LOG_E_FULL:
     case -ENOSPC:
-    case -EDQUOT: return "the disk is full; free some space and start again";
+    case -EDQUOT:
+        return "the disk has no free space or inodes (see `df` and `df -i`); free some and start again";
     case LOG_E_MEMORY:
     case -ENOMEM: return "not enough memory; see dohle.memory.max";
     case LOG_E_DAMAGED:

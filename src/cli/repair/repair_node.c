@@ -15,6 +15,7 @@
 #include "cli/node/start.h"
 #include "cli/repair/repair.h"
 #include "core/raft/quorum.h"
+#include "io/inodes.h"
 #include "io/posix/posix.h"
 #include "log/format/checkpoint.h"
 #include "log/format/disk_tree.h"
@@ -276,13 +277,14 @@ static void list_metadata(struct node_run *node)
 static void list_full_disk(struct node_run *node)
 {
     struct io_space space;
-    struct io_stat reserve = {0};
+    struct io_stat stat;
     if (io_disk_space(node->io, node->directory, &space) != 0 || space.total_bytes == 0 ||
-        space.free_bytes >= NO_SPACE_BYTES)
+        (space.free_bytes >= NO_SPACE_BYTES &&
+         io_disk_inodes(node->io, node->directory).free_count > 0))
         return;
-    (void)io_disk_stat(node->io, disk_join(node->directory, LOG_START_RESERVE_NAME).text, &reserve);
     findings_name(node->run, PROBLEM_DISK_FULL);
-    if (reserve.size_bytes > 0)
+    if (io_disk_stat(node->io, disk_join(node->directory, LOG_START_RESERVE_NAME "-0").text,
+                     &stat) == 0)
         findings_note(
             node->run,
             "%s is full. The node has reserved space for its start, but will reject new records.",

@@ -10,6 +10,6 @@ int64_t replica_limit_bytes(int64_t disk_max_bytes, uint32_t directories, int64_
 {
     int64_t spare = disk_max_bytes / 16;
     int64_t margin = disk_max_bytes / 32;
-    int64_t ballast = MIN(MAX(spare, BALLAST_MIN_BYTES), (int64_t)LOG_UNSYNCED_MAX);
-    return MAX(disk_max_bytes - spare - margin - directories * ballast - other_bytes, 0);
+    int64_t ballast = MIN(MAX(spare, BALLAST_MIN_BYTES), directories * (int64_t)LOG_UNSYNCED_MAX);
+    return MAX(disk_max_bytes - spare - margin - ballast - other_bytes, 0);
 }

@@ -568,6 +568,7 @@ const struct io_backend posix_backend = {
     .mkdir = posix_mkdir,
     .rmdir = posix_rmdir,
     .space = posix_space,
+    .inodes = posix_inodes,
     .filesystem = posix_filesystem,
     .watches = posix_watches,
     .sync_closed = posix_sync_closed,

@@ -338,6 +338,14 @@ int posix_space(struct io *io, const char *path, struct io_space *out)
     return 0;
 }
 
+/* A file system that allocates inodes on demand reports a total of 0. */
+void posix_inodes(const char *path, struct io_inodes *out)
+{
+    struct statvfs s;
+    if (PLATFORM_RETRY(statvfs(path, &s)) == 0 && s.f_files > 0)
+        *out = (struct io_inodes){s.f_files, s.f_favail};
+}
+
 /* By bytes: alphasort follows the locale. */
 static int compare_names(const struct dirent **a, const struct dirent **b)
 {

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "io/shrink.h"
-#include "log/directory/ballast.h"
 #include "log/directory/freeing.h"
 #include "log/format/disk_tree.h"
 #include "log/format/names.h"
@@ -81,7 +80,7 @@ static int64_t step_run(struct io *io, void *argument)
 
 static bool is_full(const struct log_directory *directory)
 {
-    return log_directory_shared(directory)->ballast->full_shards > 0;
+    return directory->reserve->full;
 }
 
 /* The limit is the node's, so the unfreed bytes of all its directories count. */

@@ -271,7 +271,7 @@ static bool remove_ballast(void *context, const char *name)
 {
     const struct replayer *replayer = context;
     if (strncmp(name, LOG_BALLAST_NAME, strlen(LOG_BALLAST_NAME)) == 0 &&
-        strcmp(name, LOG_START_RESERVE_NAME) != 0)
+        strncmp(name, LOG_START_RESERVE_NAME, strlen(LOG_START_RESERVE_NAME)) != 0)
         (void)io_disk_unlink(replayer->io, disk_join(replayer->replay->directory, name).text);
     return true;
 }

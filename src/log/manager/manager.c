@@ -45,6 +45,8 @@ static void init_directory(struct log_manager *manager, uint32_t index, const ch
     directory->commit = &managed->commit;
     directory->background = &managed->background;
     directory->ballast = &managed->ballast;
+    managed->ballast.reserve.lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
+    directory->reserve = &log_directory_shared(directory)->ballast->reserve;
     directory->activity = &managed->activity;
     directory->checkpointer = &managed->checkpointer;
     directory->shards = &managed->shards;
@@ -243,7 +245,9 @@ static int64_t turn_directory(struct log_directory *directory, int64_t now_ms)
     if (!list_empty(&directory->covered))
         next_ms = sooner_ms(next_ms, log_commit_background_turn(directory, now_ms));
     if (directory->logs->options.part != NULL) log_unsynced_publish(directory);
-    if (directory->full) next_ms = sooner_ms(next_ms, log_ballast_turn(directory, now_ms));
+    if (directory->claimed_bytes > 0) log_claims_settle(directory);
+    if (log_directory_is_full(directory))
+        next_ms = sooner_ms(next_ms, log_ballast_turn(directory, now_ms));
     if (log_removal_has_work(&directory->removals))
         next_ms = sooner_ms(next_ms, log_removal_turn(directory, now_ms));
     if (!list_empty(&directory->missing.removed_order)) log_missing_turn(directory);
@@ -352,7 +356,7 @@ void logs_dir_info(const struct logs *logs, uint32_t index, struct log_dir_info 
         .path = directory->path,
         .directory_id = directory->id,
         .error = directory->error,
-        .full = directory->full,
+        .full = log_directory_is_full(directory),
         .clean = directory->clean,
         .cordoned = directory->cordoned,
         .partitions = directory->partitions,
@@ -372,15 +376,10 @@ void logs_dir_cordon(struct logs *logs, uint32_t index, bool cordoned)
     logs->directories[index].cordoned = cordoned;
 }
 
-bool logs_dir_full_on_node(const struct logs *logs, uint32_t index)
-{
-    return log_directory_shared(&logs->directories[index])->ballast->full_shards > 0;
-}
-
 bool logs_dir_full(const struct logs *logs, uint32_t index)
 {
     assert(index < logs->directory_count);
-    return logs->directories[index].full;
+    return log_directory_is_full(&logs->directories[index]);
 }
 
 bool logs_dir_busy(const struct logs *logs, uint32_t index)

@@ -246,7 +246,7 @@ static void close_directory(struct log_directory *directory, int64_t broker_epoc
     struct logs *logs = directory->logs;
     if (directory->journal != NULL) log_journal_close(directory);
     if (!directory_is_flushed(directory)) return;
-    log_ballast_free(directory); /* Its blocks may be needed for what follows. */
+    reserve_prepare_shutdown(directory->reserve, logs->io);
     log_files_shed(logs);
     struct closing closing = {.directory = directory, .broken = log_missing_unrecovered(directory)};
     close_logs(&closing);
@@ -287,7 +287,7 @@ void logs_close(struct logs *logs, int64_t broker_epoch)
         for (uint32_t i = 0; i < logs->directory_count; i++)
             close_directory(&logs->directories[i], broker_epoch);
     for (uint32_t i = 0; i < logs->directory_count; i++)
-        log_ballast_close_start_reserve(&logs->directories[i]);
+        log_ballast_close(&logs->directories[i]);
     logs_abandon(logs);
 }
 

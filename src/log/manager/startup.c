@@ -61,7 +61,7 @@ static int open_lock(struct log_directory *directory)
         return LOGS_E_LOCKED;
     }
     if (error < 0) return open_failed(directory, error, "lock", ".lock");
-    log_ballast_open_start_reserve(directory);
+    log_ballast_open(directory);
     return LOGS_OK;
 }
 
@@ -315,9 +315,7 @@ static bool list_file(struct listing *listing, const char *name)
 {
     struct log_directory *directory = listing->directory;
     struct dir_name marked = creation_marker_parse(name);
-    if (marked.kind != NAMES_PARTITION)
-        return !logs_is_first_shard(directory->logs) ||
-               log_ballast_remove_leftover(directory, name);
+    if (marked.kind != NAMES_PARTITION) return true;
     bool is_outdated = directory->last_writer == LAST_WRITER_UNKNOWN ||
                        directory->last_writer == LAST_WRITER_OTHER_SERVER ||
                        directory->last_writer == LAST_WRITER_NONE;

@@ -17,6 +17,8 @@
 #include "log/partition/segment_list.h"
 #include "log/partition/update.h"
 #include "log/partition/write.h"
+#include "log/segment/file_cache.h"
+#include "log/shard/space_claims.h"
 #include "record/batch_prepare.h"
 
 /* An append in progress: complete, validated batches in a buffer. */
@@ -192,6 +194,57 @@ static int append_check_follower(struct append *append, struct log_appended *out
     return LOG_OK; /* Even above segment.bytes, which may have been lowered since. */
 }
 
+/* ---- space on the disk ----------------------------------------------------------------------- */
+
+/* No tiered log can free space until its copy is recorded in the last of these. */
+static bool is_internal(const struct log *log)
+{
+    return log->kind == LOG_KIND_REPLICA && (view_is(log->topic, "__consumer_offsets") ||
+                                             view_is(log->topic, "__transaction_state") ||
+                                             view_is(log->topic, "__share_group_state") ||
+                                             view_is(log->topic, "__remote_log_metadata"));
+}
+
+static bool has_only_markers(const struct log_append *in)
+{
+    struct batch_scan scan = batch_scan_of(view_of(in->buf->data + in->at_bytes, in->size_bytes));
+    struct batch_header header;
+    struct view batch;
+    while (batch_next(&scan, &header, &batch))
+        if ((header.attributes & BATCH_CONTROL) == 0) return false;
+    return scan.at > 0;
+}
+
+/* What a leader may append to a full disk, its followers may too. */
+static enum log_claim claim_of(const struct log *log, const struct log_append *in)
+{
+    if (log->kind == LOG_KIND_METADATA)
+        return in->last_room ? LOG_CLAIM_METADATA : LOG_CLAIM_PRODUCER;
+    if (in->origin == LOG_COORDINATOR || is_internal(log)) return LOG_CLAIM_INTERNAL;
+    if (in->origin != LOG_FOLLOWER || log->kind != LOG_KIND_REPLICA) return LOG_CLAIM_PRODUCER;
+    return has_only_markers(in) ? LOG_CLAIM_INTERNAL : LOG_CLAIM_REPLICA;
+}
+
+static bool admit_on_full_disk(const struct log *log, const struct log_append *in)
+{
+    return in->preallocated || !log_directory_is_full(log->directory) ||
+           log_claim_reserve(log->directory, claim_of(log, in), in->size_bytes);
+}
+
+/* Find out that the disk is full before the batches get offsets. Only valid batches come here, so
+ * that an oversized one does not make the directory full. */
+static bool append_fits(const struct append *append, bool needs_segment)
+{
+    const struct log *log = append->log;
+    struct log_directory *directory = log->directory;
+    if (needs_segment && claim_of(log, append->in) < LOG_CLAIM_INTERNAL &&
+        !log_claim_free_inodes(directory, log->logs->files->metadata))
+        return false;
+    return log_directory_is_full(directory) ||
+           log_claim_free_bytes(directory, append->size_bytes) ||
+           admit_on_full_disk(log, append->in);
+}
+
 /* ---- reserve --------------------------------------------------------------------------------- */
 
 static bool append_must_roll(const struct append *append, const struct segment *active)
@@ -273,6 +326,7 @@ static int append_reserve(struct append *append, struct log_write **write)
     struct log *log = append->log;
     struct segment *active = log_active(log);
     bool roll = append->offset_first > active->base && append_must_roll(append, active);
+    if (!append_fits(append, roll || !active->has_file)) return LOG_E_FULL;
     if (!(roll ? append_reserve_and_roll(append) : append_reserve_in(append, active)))
         return LOG_E_MEMORY;
     *write = log_write_room(log, log_active(log)); /* Last, since it must not stay empty. */
@@ -339,24 +393,12 @@ static void append_apply(struct append *append, struct log_write *write)
 
 /* ---- admission and entry point --------------------------------------------------------------- */
 
-/* On a full disk, only internal logs may use what the ballast has released. */
-static int admit_on_full_disk(const struct log *log, const struct log_append *in)
+/* Apply dohle.disk.max.bytes. */
+static int admit_below_limit(const struct log *log, const struct log_append *in)
 {
     const struct log_directory *directory = log->directory;
-    if (!directory->full) return LOG_OK;
-    bool coordinator =
-        (in->origin == LOG_COORDINATOR || in->last_room) && log->kind != LOG_KIND_METADATA;
-    if (!in->last_room && !coordinator) return LOG_E_FULL;
-    uint64_t needed =
-        directory->unsynced_bytes + in->size_bytes + (coordinator ? LOG_METADATA_RESERVE_BYTES : 0);
-    return needed <= directory->reserve_bytes ? LOG_OK : LOG_E_FULL;
-}
-
-/* Apply dohle.disk.max.bytes. */
-static int admit_below_limit(const struct log_directory *directory, const struct log_append *in)
-{
     struct logs *logs = directory->logs;
-    if (logs->space.max == 0 || in->origin != LOG_CLIENT || in->last_room) return LOG_OK;
+    if (logs->space.max == 0 || in->origin != LOG_CLIENT || is_internal(log)) return LOG_OK;
     if (log_removal_holds_room(directory)) return LOG_E_BUSY;
     /* Published first, so that two shards do not both take the last room. */
     budget_set(&logs->space.account, logs->space.used + in->size_bytes);
@@ -386,9 +428,8 @@ static int append_admit(struct log *log, const struct log_append *in)
     if (usable != LOG_OK) return usable;
     struct log_directory *directory = log->directory;
     if (log->logs->stopping) return LOG_E_BUSY;
-    int last = in->preallocated ? LOG_OK : admit_on_full_disk(log, in);
-    if (last != LOG_OK) return last;
-    int room = admit_below_limit(directory, in);
+    if (!admit_on_full_disk(log, in)) return LOG_E_FULL;
+    int room = admit_below_limit(log, in);
     if (room != LOG_OK) return room;
     /* Producers can keep the backlog full, which must not starve the metadata log. */
     uint64_t limit = log_unsynced_limit(directory) * (log->kind == LOG_KIND_METADATA ? 2 : 1);

@@ -32,7 +32,9 @@ void disk_limit_init(struct logs *logs)
     logs->space.segment_max = INT32_MAX;
     if (max == 0) return;
     logs->space.segment_max = (uint32_t)MIN(MAX(max / 16, (uint64_t)SPACE_SEGMENT_MIN), INT32_MAX);
-    uint64_t unsynced = MAX(max / 16, UINT64_C(1024) * 1024) / (logs_other_shards(logs) + 1);
+    /* This sizes the reserves. The directories share one sixteenth, however many there are. */
+    uint64_t unsynced = MAX(max / 16, UINT64_C(1024) * 1024) / (logs_other_shards(logs) + 1) /
+                        logs->options.path_count;
     logs->options.unsynced_max_bytes =
         (uint32_t)MIN((uint64_t)logs->options.unsynced_max_bytes, unsynced);
 }
@@ -111,9 +113,9 @@ static void space_count_ballast(struct logs *logs)
     assert(logs->space.used >= logs->disk_limit->ballast_bytes);
     logs->space.used -= logs->disk_limit->ballast_bytes;
     logs->disk_limit->ballast_bytes = 0;
-    for (uint32_t i = 0; i < logs->directory_count; i++)
+    for (uint32_t i = 0; i < logs->directory_count && logs_is_first_shard(logs); i++)
         logs->disk_limit->ballast_bytes +=
-            logs->directories[i].ballast_bytes + logs->directories[i].journal_bytes;
+            reserve_size_bytes(logs->directories[i].reserve) + logs->directories[i].journal_bytes;
     logs->space.used += logs->disk_limit->ballast_bytes;
 }
 

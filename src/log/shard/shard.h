@@ -20,9 +20,7 @@
 #include "log/shard/missing.h"
 #include "log/shard/released_writers.h"
 #include "log/shard/removal_queue.h"
-
-/* On a full disk, coordinators leave this much space to the metadata log. */
-#define LOG_METADATA_RESERVE_BYTES (16u * 1024u)
+#include "log/shard/reserve.h"
 
 /* Requests to write a directory's checkpoint files, served by directory/checkpointer.c. */
 struct checkpoint_requests {
@@ -41,7 +39,7 @@ struct log_directory {
     uint32_t index;
     struct uuid id;
     int error;           /* 0, or the -errno that took it offline. */
-    bool full;           /* Appends are rejected until there is space. */
+    bool full;           /* This shard has noticed that the reserve is not whole. */
     bool stalled;        /* The running sync is too slow; other directories must not wait for it. */
     bool cordoned;       /* Takes no new replicas. */
     uint8_t rank;        /* New replicas go to the directories with the lowest rank. */
@@ -67,7 +65,7 @@ struct log_directory {
     int64_t dirty_since_ms;   /* Monotonic: since when something waits for a commit. */
     uint64_t unsynced_bytes;  /* Appended and not flushed. */
     uint64_t unwritten_bytes; /* Of those: not in the page cache yet. */
-    uint64_t unsynced_max;  /* This shard's share of the limit. At most the size of its ballast. */
+    uint64_t unsynced_max;  /* This shard's share of the limit. At most its share of the reserve. */
     uint64_t unsynced_told; /* What `unsynced_total` has of this shard. */
     _Atomic uint64_t unsynced_total; /* On the first shard: of all shards, roughly. */
     bool commit_wanted;              /* Flush everything without delay. */
@@ -83,10 +81,11 @@ struct log_directory {
     /* On the first shard: counts the calls of log_set_aside_changed() on all shards. */
     _Atomic uint32_t set_aside_changes;
 
+    struct reserve *reserve; /* That of all shards. */
+    uint64_t claimed_bytes;  /* What reserve->claimed_bytes has of this shard. */
+
     /* Published by directory/ballast.c. */
-    uint64_t ballast_bytes; /* Reserved blocks, released when the disk is full. */
-    uint64_t reserve_bytes; /* While full: space known to be available to internal logs. */
-    uint32_t ballast_round; /* Incremented by each attempt to release or reserve them. */
+    uint32_t ballast_round; /* Incremented by each attempt to release or refill the reserve. */
     bool ballast_busy;      /* Such an attempt is running, and writes wait for it. */
 
     struct backpressure backpressure;
@@ -116,7 +115,7 @@ struct changed_offsets {
 /* dohle.disk.max.bytes, enforced by retention/disk_limit.c. */
 struct log_space {
     uint64_t max;                  /* Of the node. 0: no limit. */
-    uint64_t used;                 /* Sizes of this shard's logs, plus its ballast. */
+    uint64_t used;                 /* Sizes of this shard's logs, plus the reserves on the first. */
     struct budget_account account; /* Tells the other shards of `used`, if there is a limit. */
     uint64_t incoming;             /* Sizes of its incoming logs (log_room.h). Not in `used`. */
     uint32_t segment_max;          /* No segment grows beyond this. */
@@ -246,7 +245,7 @@ uint64_t log_checkpoint_file_barrier(struct log_directory *directory, enum check
 void log_checkpoint_restart(struct log_directory *directory);
 
 /* Appends wait above so many unsynced bytes. A shard may also use what the others leave of their
- * shares, but only for written bytes: those need neither its memory nor its ballast. */
+ * shares, but only for written bytes: those need neither its memory nor the reserve. */
 uint64_t log_unsynced_limit(const struct log_directory *directory);
 
 /* Let the other shards know this one's unsynced bytes. Call it in every turn if there are any. */

@@ -134,6 +134,7 @@ def test_full_disk_at_the_start():
                 assert "is full" in node.said()
                 node.kill()
             os.truncate(segment, os.path.getsize(segment))
+            os.unlink(f"{folder}/data/.dohle-ballast")
             fill()
             done = run("start", "--data", f"{folder}/data", "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set",
                        "dohle.http.listener=")

@@ -17,8 +17,8 @@ MOUNTS = {"xfs": "truncate -s 320M image && mkfs.xfs -q image && mount -o loop i
           "ext4": "truncate -s 128M image && mkfs.ext4 -q -b 4096 image && mount -o loop image disk",
           "tmpfs": "mount -t tmpfs -o size=64m disk disk"}
 PARTITIONS = range(20)
-RESERVE = ".dohle-ballast-start"
-RESTARTS = 10  # More than the reserve has slices.
+RESERVE = ".dohle-ballast*"
+RESTARTS = 10  # More than the reserve has files for a start.
 
 
 @contextlib.contextmanager
@@ -105,7 +105,8 @@ def test_repair_tells_whether_a_stopped_node_has_its_reserve():
         assert node.stop() == 0
         fill(disk)
         assert "has reserved space for its start" in check_dohle("repair", "--node-config", node.config).stdout
-        (node.directory / RESERVE).unlink()
+        for path in node.directory.glob(RESERVE):
+            path.unlink()
         fill(disk)
         assert "[disk-full]" in check_dohle("repair", "--node-config", node.config, status=1).stdout
         disk.heal()

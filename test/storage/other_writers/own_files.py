@@ -110,8 +110,8 @@ class Trial:
         self.orders.wait_identical(1, 3)
         read = int(re.search(r"rchar: (\d+)", Path(f"/proc/{node.process.pid}/io").read_text())[1])
         assert [each for each in problems.findings("-b", node.address) if not SET_ASIDE.search(str(each))] == []
-        reserve = (node.directory / ".dohle-ballast-start").stat()
-        assert 0 < reserve.st_size <= reserve.st_blocks * 512
+        reserve = [path.stat().st_blocks for path in node.directory.glob(".dohle-ballast-start*")]
+        assert reserve and all(reserve)
         assert node.stop() == 0
         warnings = [line for line in node.log.read_bytes()[position:].decode().splitlines() if re.search(" (warn|error) (log|node|console):", line)]
         assert [line for line in warnings if not any(re.search(pattern, line) for pattern in expected)] == []

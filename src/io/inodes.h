@@ -1,0 +1,13 @@
+/* inodes.h - how many more files a file system can hold. */
+#pragma once
+
+#include "io/io.h"
+
+/* Both are UINT64_MAX if the file system has no such limit, or on an error. */
+struct io_inodes {
+    uint64_t total_count;
+    uint64_t free_count; /* For who is not root. */
+};
+
+/* Of the file system that `path` lies on. Costs as much as io_disk_stat(). */
+struct io_inodes io_disk_inodes(struct io *io, const char *path);
