@@ -4,6 +4,8 @@
  * producer does not wait before it disconnects. */
 #include "broker/produce/produce_internal.h"
 
+#define FULL_DISK_PATIENCE_MS 5000
+
 /* Slice units (net/slice.h) of a part, including its write at the end of the iteration. */
 #define PART_UNITS 4u
 
@@ -111,10 +113,34 @@ static void produce_abort(struct produce *produce)
     produce_advance(produce);
 }
 
+/* Followers with full disks step aside only for a leader whose disk has space. So a full leader
+ * cannot expect them to fetch what it has stored. */
+static bool produce_waits_on_full_disk(const struct produce *produce)
+{
+    for (uint32_t i = 0; i < produce->started; i++) {
+        const struct produce_part *part = &produce->parts[i];
+        if (part->state == PRODUCE_WAITING && part->stored && part->wait.replica != NULL &&
+            logs_dir_full(produce->node->logs, log_directory(part->wait.replica->log)))
+            return true;
+    }
+    return false;
+}
+
+static void produce_set_timer(struct produce *produce)
+{
+    struct node *node = produce->node;
+    shard_timer_set(node->shard, &produce->timeout,
+                    MIN(produce->deadline_ms, io_now_ms(node->io) + FULL_DISK_PATIENCE_MS));
+}
+
 static void produce_expired(struct shard *shard, struct shard_timer *timer)
 {
     (void)shard;
-    produce_abort(container_of(timer, struct produce, timeout));
+    struct produce *produce = container_of(timer, struct produce, timeout);
+    if (io_now_ms(produce->node->io) >= produce->deadline_ms || produce_waits_on_full_disk(produce))
+        produce_abort(produce);
+    else
+        produce_set_timer(produce);
 }
 
 /* The client's timeout is meant for replication, so it excludes validation and has a minimum that
@@ -122,9 +148,9 @@ static void produce_expired(struct shard *shard, struct shard_timer *timer)
 static void produce_set_timeout(struct produce *produce)
 {
     const struct produce_request *in = produce->request->message;
-    struct node *node = produce->node;
-    shard_timer_set(node->shard, &produce->timeout,
-                    io_now_ms(node->io) + MAX(in->timeout_ms, PRODUCE_PATIENCE_MIN_MS));
+    produce->deadline_ms =
+        io_now_ms(produce->node->io) + MAX(in->timeout_ms, PRODUCE_PATIENCE_MIN_MS);
+    produce_set_timer(produce);
 }
 
 static void produce_gone(struct request *request)

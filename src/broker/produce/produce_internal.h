@@ -84,6 +84,7 @@ struct produce {
     struct produce_part *blocker; /* The next part starts when this one is no longer QUEUED. */
     struct produce_job *job;      /* While a part is VALIDATING. */
     struct shard_timer timeout;
+    int64_t deadline_ms; /* Monotonic. */
 };
 
 /* ---- produce.c: both may end the request ----------------------------------------------------- */
