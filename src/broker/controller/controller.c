@@ -133,13 +133,23 @@ static int call_append(struct controller *c,
     return result;
 }
 
+/* The first group or transaction needs its internal topic, also if another node asks for it. */
+static bool call_may_use_reserve(const struct controller *c, const struct controller_call *call)
+{
+    if (call->use_reserve || node_api(c->node, call->api_key)->use_reserve) return true;
+    if (call->api_key != API_CREATE_TOPICS) return false;
+    const struct create_topics_request *in = call->in;
+    for (int32_t i = 0; i < in->topics.count; i++)
+        if (!topic_is_internal(in->topics.items[i].name)) return false;
+    return true;
+}
+
 /* False: it cannot be decided now, and is the first of the next turn. */
 static bool call_decide(struct controller *c, struct controller_call *call)
 {
     struct step step;
     enum step_result result = STEP_MORE;
-    int how =
-        call->use_reserve || node_api(c->node, call->api_key)->use_reserve ? APPEND_LAST_ROOM : 0;
+    int how = call_may_use_reserve(c, call) ? APPEND_LAST_ROOM : 0;
     int taken = LOG_OK;
     if (call->client != NULL) request_work(call->client);
     while (result == STEP_MORE && taken == LOG_OK && c->unapplied == NULL) {
