@@ -10,7 +10,7 @@ from pathlib import Path
 MIB = 1 << 20
 MOUNTS = {"tmpfs": "mount -t tmpfs -o size=24m,nr_inodes=600 disk disk",
           "ext4": "truncate -s 32M image && mkfs.ext4 -q -b 4096 -N 600 -m 0 image && mount -o loop image disk",
-          "xfs": "truncate -s 300M image && mkfs.xfs -q image && mount -o loop image disk && fallocate -l 140M disk/padding"}
+          "xfs": "truncate -s 300M image && mkfs.xfs -q image && mount -o loop,allocsize=4k image disk && fallocate -l 140M disk/padding"}
 
 
 def available() -> list[str]:
