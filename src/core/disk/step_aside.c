@@ -46,7 +46,8 @@ enum impact {
 static enum impact impact_of(const struct step_aside_facts *facts)
 {
     const struct disk_report *own = &facts->own;
-    if (own->symptom == DISK_FULL && own->at_limit) return IMPACT_LIMITS;
+    if (own->symptom == DISK_FULL && (own->at_limit || facts->carries_markers))
+        return IMPACT_LIMITS;
     if (own->symptom == DISK_HUNG && !facts->acks_wait) return IMPACT_LIMITS;
     if (own->symptom >= DISK_FULL) return IMPACT_BLOCKS;
     if (own->symptom == DISK_SLOW && facts->acks_wait) return IMPACT_DELAYS;

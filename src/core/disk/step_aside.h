@@ -45,7 +45,8 @@ struct step_aside_facts {
     bool acks_wait;         /* Acknowledgements wait for syncs. */
     bool aside;             /* It is aside now. */
     bool has_leader;
-    uint32_t min_insync; /* At least 1, and at most the number of replicas. */
+    bool carries_markers; /* On a full disk it still replicates commits or transaction markers. */
+    uint32_t min_insync;  /* At least 1, and at most the number of replicas. */
     /* Other members of the ISR that are active, and for which step_aside_is_better() holds. */
     uint32_t better_count;
 };
