@@ -58,7 +58,7 @@ struct node_options {
     bool loopback;           /* No `listeners` given: 127.0.0.1 and ::1. */
     bool dual_localhost;     /* A listener on 127.0.0.1 that advertises localhost also has ::1. */
     bool ack_replicated;     /* dohle.ack.durability=replicated */
-    bool start_reserve;      /* See log/directory/start_reserve.h. */
+    bool start_reserve;      /* See log/shard/reserve.h. */
     bool auto_create_topics; /* auto.create.topics.enable */
     int32_t num_partitions;  /* num.partitions */
     int16_t default_replication; /* default.replication.factor */

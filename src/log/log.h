@@ -61,7 +61,7 @@ struct log_append {
     enum log_origin origin;
     /* Of the request, or INT16_MAX. Below 3, magic 0 and 1 messages become one batch. */
     int16_t produce_version;
-    bool last_room;             /* It may free space, so it may use a full directory's reserve. */
+    bool last_room;             /* Metadata that may free space, so a full directory accepts it. */
     bool preallocated;          /* Its blocks are allocated, so a full directory accepts it. */
     bool keeps_offsets;         /* A client's batches are checked and stored like a follower's. */
     int16_t marker_txn_version; /* Of WriteTxnMarkers: 2 asks for the stricter epoch rule. */

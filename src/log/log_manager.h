@@ -184,11 +184,8 @@ bool logs_dir_release_start_reserve(struct logs *logs, uint32_t index);
 /* On the first shard: the node has started, so keep that space for the next start. Blocks. */
 void logs_started(struct logs *logs);
 
-/* As log_dir_info.full. */
+/* As log_dir_info.full. The first shard is woken when the answer changes. */
 bool logs_dir_full(const struct logs *logs, uint32_t index);
-
-/* Whether that is so on any shard. The first shard is woken when the answer changes. */
-bool logs_dir_full_on_node(const struct logs *logs, uint32_t index);
 
 /* ---- partitions ------------------------------------------------------------------------------ */
 

@@ -14,10 +14,10 @@
 
 #include "base/view.h"
 
-/* The names of the ballast files of a log directory begin with this (directory/ballast.h). */
+/* The names of the ballast files of a log directory begin with this (shard/reserve.h). */
 #define LOG_BALLAST_NAME ".dohle-ballast"
 
-/* See directory/start_reserve.h. */
+/* Those that are kept for a start begin with this. */
 #define LOG_START_RESERVE_NAME LOG_BALLAST_NAME "-start"
 
 enum dir_name_kind {
