@@ -22,6 +22,7 @@ class Case(NamedTuple):
     needs: dict
     only: str = ""  # "broker" or "controller", if the API is on both listeners but this case is not.
     after: str = ""  # Dohle runs the case once it serves this API too.
+    kafka_fix: str = ""  # The issue or commit after Kafka 4.4.0 that the case needs. It is left out of comparisons.
 
 
 def t(key="Name", array="Partitions", **partition):
@@ -78,6 +79,7 @@ CASES = [
          {"ClusterAction Cluster": TOPIC}, "broker"),
     Case("Fetch", 17, OTHER_CLUSTER, ACTION, "controller"),
     Case("ListOffsets", 8, {"ReplicaId": -1, "Topics": t(Timestamp=-1)}, DESCRIBE_T),
+    Case("ListOffsets", 8, {"ReplicaId": 77, "Topics": t(Timestamp=-1)}, {"ClusterAction Cluster": TOPIC}, kafka_fix="788491c18c0"),
     Case("Metadata", 10, {**metadata("t"), "IncludeClusterAuthorizedOperations": True}, DESCRIBE_T),
     Case("Metadata", 12, {"Topics": [{"TopicId": TOPIC_ID, "Name": None}]}, DESCRIBE_T),
     Case("Metadata", 12, {"Topics": None}, {"Describe Topic t": "t"}),

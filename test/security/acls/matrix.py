@@ -107,14 +107,14 @@ def as_expected(case, denial, response):
     return not denied and all(repr(name) in text for name in case.needs.values() if isinstance(name, str))
 
 
-def run(apis=SERVED, settings=None, cluster_class=Secured, **nodes):
+def run(apis=SERVED, settings=None, cluster_class=Secured, compared=False, **nodes):
     """Returns the error codes and authorized operations of each request by its label, and a list of unexpected results."""
     results, failures = {}, []
     with cluster_class(USERS.values(), {**SETTINGS, **(settings or {})}, **nodes) as cluster:
         topic_id = prepare(cluster.start(), apis)
         only_dohle = all(node.kind == "dohle" for node in cluster.nodes)  # Kafka's messages differ from request to request.
         for number, case in enumerate(CASES):
-            if case.api not in apis or (case.after and case.after not in apis):
+            if case.api not in apis or (case.after and case.after not in apis) or (case.kafka_fix and (compared or not only_dohle)):
                 continue
             body = replaced(case.body, TOPIC_ID, topic_id)
             for path, (variant, permissions, denial) in ((path, variant) for path in paths(case) for variant in variants(case)):
