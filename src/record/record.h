@@ -55,7 +55,7 @@ enum record_fault {
     RECORD_BODY_LIMIT,   /* 87: a compressed record exceeds max.decompressed.message.bytes. */
     RECORD_MEMORY,       /* -1: no memory to look at it now. */
     RECORD_PRODUCER,     /* -1: producer fields with which no batch can be written anew. */
-    RECORD_OFFSETS,      /* -1: compressed, and offset deltas are not 0, 1, 2... */
+    RECORD_OFFSETS,      /* 87: the offset deltas are not 0, 1, 2... */
     /* Rules for single records: collected, not raised at once. */
     RECORD_NULL_KEY,   /* 87: null key on a compacted topic. */
     RECORD_TIME_RANGE, /* 32: too old or too far ahead. */

@@ -9,7 +9,7 @@
  * Nothing here waits: the answer is a number of milliseconds, to be told to the client and to be
  * kept. Without any limit of a kind nothing is recorded for it.
  *
- * Pure. Memory: the struct mem of quota_new(); at most QUOTA_BUCKETS_MAX buckets, the longest
+ * Pure. Memory: the struct mem of quota_new(); at most QUOTA_BUCKETS_MAX buckets with 16 MiB of names, the longest
  * unused go first, and any after an hour without use. Thread: the owner's. */
 #pragma once
 
