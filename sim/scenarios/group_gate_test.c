@@ -593,11 +593,11 @@ static void loading_coordinator(void **state)
             KAFKA_NONE)
             break;
     assert_non_null(part);
-    coordinator_part_reload(part);
-    shard_timer_set(part->node->shard, &part->retry_timer, io_now_ms(part->node->io) + 600000);
+    part->state = PART_LOADING; /* A real load would end before the request arrives. */
     answers(scene, "LeaveGroup 0", "{'groupId': 'classic', 'memberId': '$'}", "{'errorCode':14}");
     answers(scene, "SyncGroup 3", "{'groupId': 'classic', 'generationId': 1, 'memberId': '$'}",
             "{'throttleTimeMs':0,'errorCode':27,'assignment':''}");
+    part->state = PART_ACTIVE;
 }
 
 #define TESTS(name)                                                                                \
