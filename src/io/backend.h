@@ -117,6 +117,7 @@ struct io_backend {
     void (*give_stream)(struct io *io, struct io_stream *stream);
     void (*take_stream)(struct io *io, struct io_stream *stream);
     void (*half_close)(struct io *io, struct io_stream *stream);
+    void (*abandon)(struct io *io, struct io_stream *stream);
 
     int (*object_open)(struct io *io,
                        const struct io_object_config *config,

@@ -1,4 +1,5 @@
 /* io.c - the public face of the seam: forwards to the backend chosen at start. */
+#include "io/abandon.h"
 #include "io/backend.h"
 #include "io/defer_input.h"
 #include "io/durable_write.h"
@@ -662,6 +663,11 @@ void io_stream_give(struct io *io, struct io_stream *stream)
 void io_stream_half_close(struct io *io, struct io_stream *stream)
 {
     io->backend->half_close(io, stream);
+}
+
+void io_stream_abandon(struct io *io, struct io_stream *stream)
+{
+    io->backend->abandon(io, stream);
 }
 
 void io_stream_take(struct io *io, struct io_stream *stream)

@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "io/abandon.h"
 #include "io/half_close.h"
 #include "io/io.h"
 #include "io/posix/posix.h"
@@ -328,6 +329,43 @@ static void test_streams(void **state)
     talk_over(rig, &local);
 }
 
+static void accept_silently(void *context, struct io_stream *stream, const struct io_address *peer)
+{
+    static const struct io_stream_events events = {client_ready};
+    struct talk *talk = context;
+    talk->server = stream;
+    io_stream_watch(talk->rig->io, stream, IO_READABLE, &events, talk);
+}
+
+static void test_abandoned_stream_is_reset(void **state)
+{
+    static const struct io_accept_events accept_events = {.accepted = accept_silently};
+    static const struct io_stream_events client_events = {client_ready};
+    struct rig *rig = *state;
+    struct talk talk = {.rig = rig};
+    struct io_listener *listener;
+    struct io_address address = {.host = "127.0.0.1"}, bound;
+    assert_int_equal(io_listen(rig->io, &address, &accept_events, &talk, &listener, &bound), 0);
+    assert_int_equal(io_connect(rig->io, &bound, &talk.client), 0);
+    io_stream_watch(rig->io, talk.client, IO_WRITABLE, &client_events, &talk);
+    for (int i = 0; i < 100 && !(talk.connected && talk.server != NULL); i++)
+        io_turn(rig->io, io_now_us(rig->io) / 1000 + 100);
+    assert_non_null(talk.server);
+
+    io_stream_abandon(rig->io, talk.client);
+    io_stream_close(rig->io, talk.client);
+    char byte;
+    int64_t result = -EAGAIN;
+    for (int i = 0; i < 100 && result == -EAGAIN; i++) {
+        io_turn(rig->io, io_now_us(rig->io) / 1000 + 100);
+        result = io_stream_recv(rig->io, talk.server, &byte, 1);
+    }
+    assert_int_equal(result, -ECONNRESET);
+    io_stream_close(rig->io, talk.server);
+    io_unlisten(rig->io, listener);
+    io_turn(rig->io, 0);
+}
+
 static bool has_ipv6(void)
 {
     struct sockaddr_in6 address = {.sin6_family = AF_INET6, .sin6_addr = IN6ADDR_LOOPBACK_INIT};
@@ -372,6 +410,7 @@ int main(void)
         IN_BOTH(test_directories),
         IN_BOTH(test_lock),
         IN_BOTH(test_streams),
+        IN_BOTH(test_abandoned_stream_is_reset),
         IN_BOTH(test_ipv6_streams),
         IN_BOTH(test_random),
     };

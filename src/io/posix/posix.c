@@ -593,6 +593,7 @@ const struct io_backend posix_backend = {
     .give_stream = posix_give_stream,
     .take_stream = posix_take_stream,
     .half_close = posix_half_close,
+    .abandon = posix_abandon,
     .object_open = object_pool_open,
 };
 

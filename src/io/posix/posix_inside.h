@@ -337,6 +337,7 @@ void posix_close_stream(struct io *io, struct io_stream *stream);
 void posix_give_stream(struct io *io, struct io_stream *stream);
 void posix_take_stream(struct io *io, struct io_stream *stream);
 void posix_half_close(struct io *io, struct io_stream *stream);
+void posix_abandon(struct io *io, struct io_stream *stream);
 void posix_accept_ready(struct posix *p, struct io_listener *listener);
 void posix_unmute(struct posix *p); /* Listen again where it was given up for a while. */
 uint32_t posix_hang_up_unwatched(struct posix *p);

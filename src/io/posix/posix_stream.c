@@ -401,6 +401,14 @@ void posix_half_close(struct io *io, struct io_stream *stream)
     (void)shutdown(stream->fd, SHUT_WR); /* A broken stream is reported as IO_HANGUP. */
 }
 
+void posix_abandon(struct io *io, struct io_stream *stream)
+{
+    (void)io;
+    const struct linger at_once = {.l_onoff = 1};
+    /* It can only fail for a broken stream, which retransmits nothing. */
+    (void)setsockopt(stream->fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
+}
+
 /* A stream that nobody watches is known to no handle. */
 void posix_give_stream(struct io *io, struct io_stream *stream)
 {

@@ -434,6 +434,7 @@ const struct io_backend sim_backend = {
     .give_stream = sim_give_stream,
     .take_stream = sim_take_stream,
     .half_close = sim_half_close,
+    .abandon = sim_abandon,
 };
 
 /* ---- the world ------------------------------------------------------------------------------- */

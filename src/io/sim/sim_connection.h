@@ -13,6 +13,7 @@ struct io_stream {
     enum end_state state;
     int error; /* When broken: negative errno. */
     bool error_told;
+    bool abandoned;          /* See io/abandon.h. */
     struct sim_shard *shard; /* Whose it is; NULL when closed or gone. */
     struct list link;        /* On its shard's streams or its listener's backlog. */
     int want;

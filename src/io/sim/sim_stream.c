@@ -125,7 +125,7 @@ static void retry(struct sim_world *world, struct sim_packet *packet)
     bool given_up = world->now_us - packet->first_us > patience_us;
     if (given_up) break_end(sender, -ETIMEDOUT);
     if (given_up || packet->kind == PACKET_RESET || packet->kind == PACKET_WINDOW ||
-        sender->state == END_GONE || sender->state == END_BROKEN) {
+        sender->state == END_GONE || sender->state == END_BROKEN || sender->abandoned) {
         free(packet);
         return;
     }
@@ -301,9 +301,9 @@ static void close_end(struct io_stream *end, bool gone)
 {
     struct connection *connection = end->connection;
     struct pipe *out = &connection->pipe[end->side], *in = &connection->pipe[!end->side];
-    bool unread = in->delivered > in->consumed;
+    bool resets = in->delivered > in->consumed || end->abandoned;
     if (!gone && end->state == END_OPEN)
-        send_packet(connection, unread ? PACKET_RESET : PACKET_FIN, !end->side, out->sent);
+        send_packet(connection, resets ? PACKET_RESET : PACKET_FIN, !end->side, out->sent);
     else if (!gone && end->state == END_CONNECTING)
         send_packet(connection, PACKET_RESET, !end->side, 0);
     end->state = gone ? END_GONE : END_CLOSED;
@@ -586,6 +586,12 @@ void sim_half_close(struct io *io, struct io_stream *stream)
     struct connection *connection = stream->connection;
     if (stream->state != END_OPEN || sim_shard_of(io)->node->crashed) return;
     send_packet(connection, PACKET_FIN, !stream->side, connection->pipe[stream->side].sent);
+}
+
+void sim_abandon(struct io *io, struct io_stream *stream)
+{
+    (void)io;
+    stream->abandoned = true;
 }
 
 /* Until it is taken it is the giver's still: it goes with the process. */

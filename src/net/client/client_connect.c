@@ -8,6 +8,7 @@
 #include "gen/api_versions_request.h"
 #include "gen/api_versions_response.h"
 #include "gen/errors.h"
+#include "io/abandon.h"
 #include "io/retransmits.h"
 
 #define CLIENT_LOG_INTERVAL_MS 30000
@@ -66,6 +67,10 @@ void client_abort(struct net_client *client, enum net_call_status status, const 
         status = NET_CALL_AUTHENTICATION_FAILED;
     else if (reason != NULL)
         client_set_error(client, "%s", reason);
+    /* The callers repeat their requests. An old copy that arrived after the end of an outage would
+     * undo what they have changed since. */
+    if (client->state == CLIENT_READY && client->transport.stream != NULL)
+        io_stream_abandon(client->shard->io, client->transport.stream);
     client_fail_calls(&client->in_flight, status);
     client_fail_calls(&client->queued, status);
     client->setup_failures += client->state != CLIENT_READY;

@@ -110,14 +110,22 @@ static void run_for(struct fixture *f, int64_t ms)
     shard_timer_cancel(&timer);
 }
 
-static void send_call(struct fixture *f)
+static void send_call_with_timeout(struct fixture *f, int32_t timeout_ms)
 {
     static const struct api_versions_request request = {0};
-    f->call = (struct net_call){
-        .api_key = 18, .timeout_ms = 60000, .request = &request, .done = call_done, .context = f};
+    f->call = (struct net_call){.api_key = 18,
+                                .timeout_ms = timeout_ms,
+                                .request = &request,
+                                .done = call_done,
+                                .context = f};
     assert_int_equal(net_client_send(f->client, &f->call), 0);
     io_wake(f->own_shards[0]->io);
     io_wake(f->own_shards[1]->io);
+}
+
+static void send_call(struct fixture *f)
+{
+    send_call_with_timeout(f, 60000);
 }
 
 /* Waits for the pending call, or else for a new one. */
@@ -299,6 +307,24 @@ static void the_setup_timeout_doubles_until_a_connection_succeeds(void **state)
     fixture_close(&f);
 }
 
+/* The caller repeats such a request, and may send later ones that it would undo. */
+static void a_request_that_has_timed_out_is_not_retransmitted(void **state)
+{
+    struct fixture f;
+    fixture_open(&f);
+    sim_dns_set(f.nodes[1], "broker");
+    assert_int_equal(call(&f), NET_CALL_OK);
+    uint64_t received = f.shards[1]->metrics.values[METRIC_RECEIVED_BYTES];
+    sim_link(f.nodes[0], f.nodes[1], false);
+    send_call_with_timeout(&f, 500);
+    assert_int_equal(call(&f), NET_CALL_TIMED_OUT);
+    sim_link(f.nodes[0], f.nodes[1], true);
+    run_for(&f, 20000);
+    assert_int_equal(f.shards[1]->metrics.values[METRIC_RECEIVED_BYTES], received);
+    assert_int_equal(call(&f), NET_CALL_OK);
+    fixture_close(&f);
+}
+
 static void any_allocation_may_fail(void **state)
 {
     enum net_call_status status = NET_CALL_NO_MEMORY;
@@ -327,6 +353,7 @@ int main(void)
         cmocka_unit_test(a_new_address_does_not_wait_for_the_timeout),
         cmocka_unit_test(an_old_address_that_another_node_has_taken_is_left),
         cmocka_unit_test(the_setup_timeout_doubles_until_a_connection_succeeds),
+        cmocka_unit_test(a_request_that_has_timed_out_is_not_retransmitted),
         cmocka_unit_test(any_allocation_may_fail),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
