@@ -57,7 +57,7 @@ bool frames_waiting(const struct connection *connection);
  * 0 unless it is a Produce request. */
 uint8_t frames_partial_holds(const struct connection *connection);
 
-/* The first buffered frame that renews a session. Null: none, or the connection is throttled. */
+/* The first buffered frame that renews a session. Null: none. */
 struct view frames_first_of_session(const struct connection *connection);
 
 /* Whether the frame, of which two bytes suffice, is of a kind that other nodes send. */

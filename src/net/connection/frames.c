@@ -45,7 +45,7 @@ static bool frame_has(const struct connection *connection,
 
 struct view frames_first_of_session(const struct connection *connection)
 {
-    if (connection->input.buf == NULL || connection->holds & CONNECTION_THROTTLED) return VIEW_NULL;
+    if (connection->input.buf == NULL) return VIEW_NULL;
     struct connection_input in = connection->input;
     struct view frame;
     for (uint32_t i = 0; i < NET_FRAMES_PER_TURN; i++, in.at += 4 + frame.size) {

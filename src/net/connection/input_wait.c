@@ -104,12 +104,17 @@ static bool announce(struct connection *connection)
     return result == WATERMARK_ANNOUNCED;
 }
 
-void input_wait_clear(struct connection *connection)
+static void retract(struct connection *connection)
 {
-    list_remove(&connection->held);
     if (!connection->wait.announced) return;
     connection->wait.announced = false;
     watermark_retract(connection->shard, connection->id);
+}
+
+void input_wait_clear(struct connection *connection)
+{
+    list_remove(&connection->held);
+    retract(connection);
 }
 
 /* Update one connection of connections.held. It stays there if the next iteration must check it
@@ -123,6 +128,12 @@ static int64_t update_connection(struct connection *connection)
     if (waits && connection->input.buf == NULL && connection->holds & CONNECTION_NO_BUDGET)
         return held_ms;
     if (waits && (connection->wait.has_session || !frames_first_of_session(connection).null)) {
+        /* A throttled client must not delay a whole group. But its request counts again as soon as
+         * the throttle has ended, because a late shard fires session timers before it resumes. */
+        if (!connection->wait.has_session && connection->muted_until_ms > io_now_ms(shard->io)) {
+            retract(connection);
+            return INT64_MAX;
+        }
         int64_t passed_ms = connection->listener->kind == WIRE_CONTROLLER
                                 ? watermark_of_controller(shard)
                                 : watermark_of_shard(shard);

@@ -91,6 +91,43 @@ static void first_heartbeat_holds_only_its_group(void **state)
     }
 }
 
+struct expiry {
+    struct shard_timer timer;
+    struct rig *rig;
+    int64_t deadline_ms;
+    bool has_fired;
+};
+
+static void expire(struct shard *shard, struct shard_timer *timer)
+{
+    struct expiry *expiry = container_of(timer, struct expiry, timer);
+    expiry->has_fired = true;
+    assert_true(expiry->rig->handled == 1 ||
+                watermark_of_connection(shard, 0, VIEW_EMPTY) < expiry->deadline_ms);
+}
+
+/* The shard does not run from before the throttle's end until after it. Session timers fire before
+ * the connection resumes, and must not overtake its heartbeat. */
+static void first_heartbeat_counts_once_its_throttle_has_ended(void **state)
+{
+    struct rig *rig = *state;
+    int fd = client_open(rig);
+    struct connection *connection = newest_connection(rig->shard);
+    connection_mute(connection, io_now_ms(rig->io) + 200);
+    send_request(fd, HEARTBEAT);
+    int64_t sent_ms = io_now_us(rig->io) / 1000;
+    pass_time(rig);
+    assert_true(watermark_of_connection(rig->shard, 0, VIEW_EMPTY) > sent_ms);
+
+    struct expiry expiry = {.rig = rig, .deadline_ms = connection->muted_until_ms + 10};
+    shard_timer_init(&expiry.timer, expire);
+    shard_session_set(rig->shard, &expiry.timer, expiry.deadline_ms);
+    usleep(250000);
+    while (!expiry.has_fired)
+        shard_turn(rig->shard, INT64_MAX);
+    close(fd);
+}
+
 static void reading_resumes_behind_a_long_poll(void **state)
 {
     struct rig *rig = *state;
@@ -130,6 +167,7 @@ int main(void)
         cmocka_unit_test(first_heartbeat_after_a_reconnect_counts),
         cmocka_unit_test(first_heartbeat_holds_only_its_group),
         cmocka_unit_test(controller_ignores_the_data_path),
+        RIG_TEST(first_heartbeat_counts_once_its_throttle_has_ended),
         RIG_TEST(reading_resumes_behind_a_long_poll),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
