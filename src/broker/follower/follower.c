@@ -396,9 +396,11 @@ static void diverged(struct follower *follower,
  * restarts at the end of a remote segment, with that segment's producer state and leader epochs.
  *
  * That is the segment before the leader's local log start offset, or else the last one copied.
- * Failed attempts alternate between the two. The first is not found if an epoch starts at that
- * offset, and may end in a branch that an unclean election has abandoned. If the second is
- * configured, the leader is first given time to verify that copy. */
+ * The first is not found if an epoch starts at that offset, and may be damaged or end in a branch
+ * that an unclean election has abandoned. Attempts then alternate between the two. An outage of the
+ * store or the leader is no such reason: the second skips records that the leader still has, whose
+ * copies no replica would check again after a reassignment. If the second is configured, the leader
+ * is first given time to verify that copy. */
 static void rebuild_begin(struct follower *follower, int64_t log_start)
 {
     struct replica *replica = follower->wait.replica;
@@ -415,11 +417,18 @@ static void rebuild_begin(struct follower *follower, int64_t log_start)
     if (follower->rebuild.attempts++ == 0 || (configured && patient))
         follower->rebuild.last_tiered = configured;
     else
-        follower->rebuild.last_tiered ^= !follower->rebuild.waiting;
-    follower->rebuild.waiting = false;
+        follower->rebuild.last_tiered ^= !follower->rebuild.inconclusive;
+    follower->rebuild.inconclusive =
+        !follower->rebuild.last_tiered; /* Until the leader responds. */
     follower->rebuild.log_start = MAX(log_start, 0);
     tier_totals(replica->node)->rebuild_requests++;
     enter(follower, FOLLOWER_FIND_REMOTE);
+}
+
+/* Whether the result of a read shows that a remote segment cannot be used. */
+static bool is_unusable(int result)
+{
+    return result == LOG_NOT_FOUND || result == LOG_E_REMOTE || result == LOG_E_DAMAGED;
 }
 
 static void rebuild_restart(struct follower *follower, struct truncation *truncation, int64_t end)
@@ -455,7 +464,7 @@ static void rebuild_download(struct follower *follower, const struct remote_segm
         return;
     }
     truncation_free(truncation);
-    follower->rebuild.waiting = result == LOG_LATER;
+    follower->rebuild.inconclusive = !is_unusable(result);
     if (result != LOG_LATER)
         rebuild_fail(follower, "the producer state cannot be read from tiered storage");
 }
@@ -467,7 +476,7 @@ static void rebuild_from(struct follower *follower, const struct remote_segment 
     bool candidate = replica_is_candidate(replica);
     int copied = remote_copies_check(&follower->rebuild.copies, replica,
                                      follower->rebuild.log_start, segment);
-    follower->rebuild.waiting = copied == LOG_LATER;
+    follower->rebuild.inconclusive = copied != LOG_OK && !is_unusable(copied);
     if (copied == LOG_LATER) return;
     if (copied == LOG_NOT_FOUND && !candidate)
         recopy(follower, CAUSE_DIVERGED, "remote storage lacks some of this replica's offsets");
@@ -494,7 +503,7 @@ static void rebuild_continue(struct follower *follower)
     enum tier_lookup lookup = follower->rebuild.last_tiered
                                   ? tier_find_last_tiered(replica, epoch, offset, &found)
                                   : tier_find_epoch(replica, epoch, offset, &found);
-    follower->rebuild.waiting = lookup == TIER_LOADING;
+    follower->rebuild.inconclusive = lookup == TIER_LOADING;
     if (lookup == TIER_LOADING) return;
     if (lookup == TIER_NOT_FOUND)
         follower_fail(follower, "__remote_log_metadata has no segment for the leader's offset yet");
@@ -508,6 +517,7 @@ static void rebuild_listed(struct follower *follower, int64_t offset, int32_t ep
 {
     follower->rebuild.offset = follower->rebuild.last_tiered || offset < 0 ? offset : offset - 1;
     follower->rebuild.epoch = epoch;
+    follower->rebuild.inconclusive = false;
     if (follower->rebuild.offset < follower->fetch_offset || epoch < 0) {
         follower_fail(follower, kafka_error_name(KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE));
         return;

@@ -74,8 +74,9 @@ struct follower {
         int32_t epoch;     /* and leader epoch. */
         uint32_t attempts; /* Since the last response that matched. */
         uint32_t waited;   /* The last attempt whose divergence has been waited out. */
-        bool waiting;      /* This attempt has not failed: metadata or a download is slow. */
-        bool last_tiered;  /* Ask for the highest remote offset, not for the local log start. */
+        bool
+            inconclusive; /* This attempt has shown no fault of its choice, so the next keeps it. */
+        bool last_tiered; /* Ask for the highest remote offset, not for the local log start. */
         struct remote_copies copies;
     } rebuild;
     int64_t lag;
