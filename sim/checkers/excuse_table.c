@@ -180,9 +180,9 @@ const struct excuse_row excuse_table[EXCUSES] = {
     [EXCUSE_UNREACHABLE_LEADER_STAYS] = {
         "unreachable-leader-stays", EXCUSE_RELAXED, EXCUSE_IN_CLUSTER, EXCUSE_RARE,
         .reason = "No progress is required while a leader's broker port is blocked, if a handover "
-                  "would lose acks=1 records.",
+                  "could lose acks=1 records: its own, or uncommitted ones of its predecessor.",
         .effect = "A leader that its followers [cannot reach](failover.md#unreachable-leaders) "
-                  "keeps the partition if it has `acks=1` records that they lack."},
+                  "keeps the partition if it may have `acks=1` records that they lack."},
     [EXCUSE_LEADER_FENCED_ALONE] = {
         "leader-fenced-alone", EXCUSE_RELAXED, EXCUSE_IN_CLUSTER, EXCUSE_RARE,
         .reason = "No progress is required if a leader that receives nothing has still sent the "
@@ -193,6 +193,12 @@ const struct excuse_row excuse_table[EXCUSES] = {
         .reason = "A lost broker need not be fenced early while it is one of the last two in a "
                   "shrunken ISR of the scratch topic, if that allows unclean elections.",
         .effect = "A lost broker is not fenced early if that risks an unclean election."},
+    [EXCUSE_NEW_CONTROLLER_LACKS_EVIDENCE] = {
+        "new-controller-lacks-evidence", EXCUSE_RELAXED, EXCUSE_IN_CLUSTER, EXCUSE_RARE,
+        .reason = "One of two brokers need not be fenced early if it is cut off and the active "
+                  "controller changes, because only the other broker has evidence then.",
+        .effect = "With two brokers, a [silent](failover.md#silence) one keeps its whole session "
+                  "if the active controller changes meanwhile."},
     [EXCUSE_LASTING_FAULT_KEEPS_REPLICAS] = {
         "lasting-fault-keeps-replicas", EXCUSE_SPARED, EXCUSE_IN_CLUSTER, 346,
         .reason = "Reassignments and refetches pause for a lasting fault, because a partition "
@@ -459,6 +465,12 @@ const struct excuse_row excuse_table[EXCUSES] = {
                   "create it.",
         .effect = "After an interrupted `dohle mirror demote`, a topic can be missing until the "
                   "mirror back creates it."},
+    [EXCUSE_SOURCE_START_FELL] = {
+        "source-start-fell", EXCUSE_OPERATOR, EXCUSE_IN_MIRROR, EXCUSE_RARE,
+        .reason = "An operator deletes a mirror topic when a promotion advises it, if the source "
+                  "has had the same log start offset and has lost it in a crash.",
+        .effect = "Delete a [mirror topic](mirror.md) if a crash of the source has brought back "
+                  "records that the standby has already deleted."},
     [EXCUSE_DOWN_BROKER_KEEPS_THROTTLE] = {
         "down-broker-keeps-throttle", EXCUSE_RELAXED, EXCUSE_IN_MOVES, 6,
         .reason = "A broker that the command names as down may keep its throttle.",

@@ -304,17 +304,25 @@ static bool knows_its_isolation(struct phase *phase)
     return process == NULL || process->peers[0]->replicas->isolation.level == ISOLATION_FULL;
 }
 
-/* Whether the server leads a data partition with uncommitted records of the acks=1 producer. */
+/* A new leader knows neither the acks of the records that it inherits, nor whether its followers
+ * have them, until they have fetched from it. */
+static bool has_inherited_uncommitted_records(const struct partition *partition)
+{
+    return partition_high_watermark(partition) < partition_leader_epoch_start(partition);
+}
+
+/* Whether the server leads a data partition with uncommitted records that may have had acks=1. */
 static bool keeps_acks_1_records(struct phase *phase)
 {
     const struct world *world = phase->world;
-    if (!world->features[FEATURE_SCRATCH_TOPIC]) return false; /* There is no such producer. */
+    bool has_acks_1_producer = world->features[FEATURE_SCRATCH_TOPIC];
     for (uint32_t i = 0; i < world->partition_count; i++) {
         const struct world_partition *partition = &world->partitions[i];
         if (partition->ledger.log < 0 || partition->isr != 1U << phase->server->id) continue;
         struct replica *replica =
             operator_replica(phase->server, partition->topic_id, partition->index);
         if (replica != NULL && replica_min_insync(replica) > 1 &&
+            (has_acks_1_producer || has_inherited_uncommitted_records(replica->state)) &&
             !partition_may_hand_over(replica->state, 2))
             return true;
     }

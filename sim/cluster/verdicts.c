@@ -80,6 +80,13 @@ static bool risks_unclean_election(const struct trial *trial)
     return false;
 }
 
+/* Only brokers probe each other. A dedicated controller observes silence on the connection of the
+ * broker's last Fetch, which a new one does not have. */
+static bool is_only_observer(const struct trial *trial)
+{
+    return trial->world->server_count - trial->world->first_broker == 2;
+}
+
 static bool run_until_verdict(struct trial *trial)
 {
     struct world *world = trial->world;
@@ -117,6 +124,7 @@ void verdicts_try(struct world *world, struct server *broker, struct chance *cha
         broker->absent_us = INT64_MAX;
         servers_crash(world, broker, SIM_CRASH_KILL);
     }
+    int32_t quorum_epoch = world->metadata.ledger.leader_epoch;
     set_links(&trial, false);
     bool early = run_until_verdict(&trial);
     set_links(&trial, true);
@@ -131,6 +139,10 @@ void verdicts_try(struct world *world, struct server *broker, struct chance *cha
                 (may && broker_setting_number(node, "broker.session.timeout.ms") >= 1000);
     if (must && !early && trial.risks_unclean_election &&
         excuse(world, EXCUSE_UNCLEAN_ELECTION_RISK))
+        return;
+    if (must && !early && trial.fault == CUT && is_only_observer(&trial) &&
+        world->metadata.ledger.leader_epoch != quorum_epoch &&
+        excuse(world, EXCUSE_NEW_CONTROLLER_LACKS_EVIDENCE))
         return;
     if (early ? !may : must)
         history_violation(&world->history, "I23: %s %s, and is %s early", broker->name,

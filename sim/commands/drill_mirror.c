@@ -192,12 +192,29 @@ static void follow_source_again(struct script *s)
     s->to->commits[SITE_ORDERS_0].acknowledged = 0;
 }
 
+/* The remedy for a standby that has followed a deletion which a crash of the source has undone. */
+static void copy_purged_records_again(void *context)
+{
+    struct script *s = context;
+    struct drill *drill = s->drill;
+    if (strstr(drill->shells[DRILL_FOREGROUND].output, "to copy topic purged again") == NULL)
+        return;
+    int64_t start = site_partition(s->to, "", SITE_PURGED)->start;
+    if (start == 0 || start > site_partition(s->from, "", SITE_PURGED)->start ||
+        strstr(drill->shells[DRILL_FOREGROUND].output, "that the source still keeps") == NULL)
+        return;
+    excuse(s->to->world, EXCUSE_SOURCE_START_FELL);
+    storm_begin(drill); /* It excuses the refusal. */
+    script_delete_topic(drill, s->to, SITE_PURGED);
+}
+
 /* False: it has refused, because the mirror of a recreated topic has stopped. */
 static bool switch_over(struct script *s)
 {
     struct drill *drill = s->drill;
     struct promise mirrored = s->promise;
-    struct script_task task = {s, .is_done = is_promoted};
+    struct script_task task = {s, .after_failure = copy_purged_records_again,
+                               .is_done = is_promoted};
     task.may_refuse = drill->features[DRILL_RECREATED_TOPIC] && script_draw(drill, 2) == 0;
     if (task.may_refuse) script_create_topic(drill, s->from, SITE_SCRATCH);
     applications_work(drill, 300);

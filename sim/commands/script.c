@@ -193,6 +193,18 @@ void script_create_topic(struct drill *drill, struct site *site, enum site_log l
         site->writable[(int32_t)log + i] = true;
 }
 
+void script_delete_topic(struct drill *drill, struct site *site, enum site_log log)
+{
+    struct uuid id = site_partition(site, "", log)->topic_id;
+    script_await_ready(drill, site);
+    script_phase(drill, "a topic is deleted");
+    caller_use(&drill->admin, site);
+    while (image_topic_by_id(script_image(drill, site), id) != NULL) {
+        send_delete(&drill->admin, id);
+        script_pause(drill);
+    }
+}
+
 void script_start_production(struct drill *drill)
 {
     struct site *prod = &drill->sites[DRILL_PROD];

@@ -60,6 +60,9 @@ void script_start_production(struct drill *drill);
 /* Creates the topic whose first partition is `log`. Deletes it before, if it exists. */
 void script_create_topic(struct drill *drill, struct site *site, enum site_log log);
 
+/* Deletes that topic. */
+void script_delete_topic(struct drill *drill, struct site *site, enum site_log log);
+
 struct script_config {
     enum image_resource type;
     const char *resource, *name, *value;
