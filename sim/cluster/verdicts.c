@@ -28,6 +28,7 @@ struct trial {
     const struct server *witness; /* Keeps its link in a partial fault. */
     enum fault fault;
     uint16_t port;
+    int32_t quorum_epoch;        /* When the fault began. */
     bool risks_unclean_election; /* Just before its session could end. */
 };
 
@@ -80,11 +81,20 @@ static bool risks_unclean_election(const struct trial *trial)
     return false;
 }
 
-/* Only brokers probe each other. A dedicated controller observes silence on the connection of the
- * broker's last Fetch, which a new one does not have. */
-static bool is_only_observer(const struct trial *trial)
+/* Whether only one node can have evidence. A dedicated controller observes silence on the
+ * connection of the broker's last Fetch, which a new one does not have. */
+static bool has_lost_an_observer(const struct trial *trial)
 {
-    return trial->world->server_count - trial->world->first_broker == 2;
+    const struct world *world = trial->world;
+    return trial->fault == CUT && world->server_count - world->first_broker == 2 &&
+           world->metadata.ledger.leader_epoch != trial->quorum_epoch;
+}
+
+static bool is_delay_excused(const struct trial *trial)
+{
+    if (trial->risks_unclean_election) return excuse(trial->world, EXCUSE_UNCLEAN_ELECTION_RISK);
+    return has_lost_an_observer(trial) &&
+           excuse(trial->world, EXCUSE_NEW_CONTROLLER_LACKS_EVIDENCE);
 }
 
 static bool run_until_verdict(struct trial *trial)
@@ -124,7 +134,7 @@ void verdicts_try(struct world *world, struct server *broker, struct chance *cha
         broker->absent_us = INT64_MAX;
         servers_crash(world, broker, SIM_CRASH_KILL);
     }
-    int32_t quorum_epoch = world->metadata.ledger.leader_epoch;
+    trial.quorum_epoch = world->metadata.ledger.leader_epoch;
     set_links(&trial, false);
     bool early = run_until_verdict(&trial);
     set_links(&trial, true);
@@ -137,13 +147,7 @@ void verdicts_try(struct world *world, struct server *broker, struct chance *cha
                 suspicion_proof(image_broker(node->image, broker->id)) == LIVENESS_ANY);
     bool must = trial.fault == KILL ||
                 (may && broker_setting_number(node, "broker.session.timeout.ms") >= 1000);
-    if (must && !early && trial.risks_unclean_election &&
-        excuse(world, EXCUSE_UNCLEAN_ELECTION_RISK))
-        return;
-    if (must && !early && trial.fault == CUT && is_only_observer(&trial) &&
-        world->metadata.ledger.leader_epoch != quorum_epoch &&
-        excuse(world, EXCUSE_NEW_CONTROLLER_LACKS_EVIDENCE))
-        return;
+    if (must && !early && is_delay_excused(&trial)) return;
     if (early ? !may : must)
         history_violation(&world->history, "I23: %s %s, and is %s early", broker->name,
                           fault_names[trial.fault], early ? "fenced" : "not fenced");

@@ -425,12 +425,6 @@ static void rebuild_begin(struct follower *follower, int64_t log_start)
     enter(follower, FOLLOWER_FIND_REMOTE);
 }
 
-/* Whether the result of a read shows that a remote segment cannot be used. */
-static bool is_unusable(int result)
-{
-    return result == LOG_NOT_FOUND || result == LOG_E_REMOTE || result == LOG_E_DAMAGED;
-}
-
 static void rebuild_restart(struct follower *follower, struct truncation *truncation, int64_t end)
 {
     struct replica *replica = follower->wait.replica;
@@ -464,7 +458,7 @@ static void rebuild_download(struct follower *follower, const struct remote_segm
         return;
     }
     truncation_free(truncation);
-    follower->rebuild.inconclusive = !is_unusable(result);
+    follower->rebuild.inconclusive = !remote_copy_is_unusable(result);
     if (result != LOG_LATER)
         rebuild_fail(follower, "the producer state cannot be read from tiered storage");
 }
@@ -476,7 +470,7 @@ static void rebuild_from(struct follower *follower, const struct remote_segment 
     bool candidate = replica_is_candidate(replica);
     int copied = remote_copies_check(&follower->rebuild.copies, replica,
                                      follower->rebuild.log_start, segment);
-    follower->rebuild.inconclusive = copied != LOG_OK && !is_unusable(copied);
+    follower->rebuild.inconclusive = copied != LOG_OK && !remote_copy_is_unusable(copied);
     if (copied == LOG_LATER) return;
     if (copied == LOG_NOT_FOUND && !candidate)
         recopy(follower, CAUSE_DIVERGED, "remote storage lacks some of this replica's offsets");

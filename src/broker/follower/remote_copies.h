@@ -24,3 +24,9 @@ MUST_USE int remote_copies_check(struct remote_copies *check,
                                  struct replica *replica,
                                  int64_t first,
                                  const struct remote_segment *last);
+
+/* Whether the result of a read shows that a remote segment cannot be used. */
+static inline bool remote_copy_is_unusable(int result)
+{
+    return result == LOG_NOT_FOUND || result == LOG_E_REMOTE || result == LOG_E_DAMAGED;
+}
