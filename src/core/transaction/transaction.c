@@ -115,8 +115,9 @@ enum kafka_error transaction_end(struct transactions *all,
     struct transaction_metadata next =
         successor(now, step, commit ? TRANSACTION_PREPARE_COMMIT : TRANSACTION_PREPARE_ABORT);
     if (now->state != TRANSACTION_ONGOING) {
-        /* At version 2 a client cannot know whether a failed Produce began the transaction. */
-        if (commit || request->version < 2) return KAFKA_INVALID_TXN_STATE;
+        /* At version 2 a client cannot know whether a failed Produce began the transaction. And a
+         * deposed coordinator may not know of it: its record then fails, and the client retries. */
+        if (request->version < 2) return KAFKA_INVALID_TXN_STATE;
         next.start_wall_ms = step->wall_ms;
     }
     next.version = request->version;

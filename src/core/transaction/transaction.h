@@ -85,7 +85,7 @@ struct transaction_metadata {
     int64_t update_wall_ms;
     struct transaction_partitions partitions;
     int32_t timeout_ms; /* INT32_MAX: never, for two-phase commit. */
-    int16_t last_epoch; /* Recognizes a repeated InitProducerId; or -1. Not in the log. */
+    int16_t last_epoch; /* Recognizes a repeated InitProducerId; or -1. */
     int16_t version;    /* The transaction version that the client used. */
     enum transaction_state state;
 };

@@ -179,6 +179,45 @@ static void init_replaces_an_exhausted_producer_id(void **state)
     assert_int_equal(init(f, old), KAFKA_PRODUCER_FENCED);
 }
 
+static void reload(struct fixture *f)
+{
+    assert_int_equal(transactions_load(&f->live, &f->scratch, f->key, f->value), TRANSACTIONS_OK);
+}
+
+static void a_new_coordinator_recognizes_a_retry(void **state)
+{
+    struct fixture *f = *state;
+    for (int16_t epoch = LAST - 1; epoch <= LAST; epoch++) {
+        struct transaction_producer old = at_epoch(f, epoch);
+        assert_int_equal(init(f, old), KAFKA_NONE);
+        struct transaction_producer first = f->producer;
+        reload(f);
+        assert_int_equal(init(f, old), KAFKA_NONE);
+        assert_int_equal(f->producer.id, first.id);
+        assert_int_equal(f->producer.epoch, first.epoch);
+    }
+    struct transaction_producer replaced = f->producer;
+    assert_int_equal(init(f, new_instance), KAFKA_NONE);
+    reload(f);
+    assert_int_equal(init(f, replaced), KAFKA_PRODUCER_FENCED);
+}
+
+static void an_empty_transaction_commits_at_version_2(void **state)
+{
+    struct fixture *f = *state;
+    at_epoch(f, 3);
+    for (int i = 0; i < 4; i++) { /* From Empty, CompleteCommit and CompleteAbort. */
+        struct transaction_producer old = f->producer;
+        bool committed = i != 2;
+        assert_int_equal(end(f, old, committed, 2), KAFKA_NONE);
+        complete(f);
+        assert_int_equal(end(f, old, committed, 2), KAFKA_NONE);
+        assert_int_equal(f->producer.epoch, old.epoch + 1);
+    }
+    assert_int_equal(init(f, new_instance), KAFKA_NONE);
+    assert_int_equal(end(f, f->producer, true, 1), KAFKA_INVALID_TXN_STATE);
+}
+
 static void a_prepared_transaction_cannot_change(void **state)
 {
     struct fixture *f = *state;
@@ -398,6 +437,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(init_recognizes_a_retry),
         TEST(init_replaces_an_exhausted_producer_id),
+        TEST(a_new_coordinator_recognizes_a_retry),
+        TEST(an_empty_transaction_commits_at_version_2),
         TEST(a_prepared_transaction_cannot_change),
         TEST(a_fenced_producer_does_not_get_the_epoch_of_its_successor),
         TEST(fencing_the_last_epoch),

@@ -26,7 +26,7 @@ def older_versions(client):
 
 def an_epoch_per_transaction(client):
     p = begin(client, "epochs")
-    assert (p.end(True), p.end(False), p.epoch) == (BAD_STATE, 0, 1)
+    assert (p.end(False), p.epoch) == (0, 1)
     assert (p.send("a"), p.send("a", skip=-1), p.send("b", 1, 13), p.commit_offset(5, 6)) == (0, 0, 0, 0)
     assert client.log(p.topic) == [] and client.offset(p.topic, p.topic, stable=False) == (0, -1)
     late = copy(p)
@@ -165,6 +165,9 @@ def random_transcript(client, seed, steps, is_kafka):
             (Producer.commit_offset, (step, draw.randint(0, 4 + newer)), {}),
             *2 * [(Producer.send, (str(step), draw.randrange(3), draw.randint(10, 11 + newer)), {})],
             *2 * [(Producer.end, (draw.random() < 0.5, draw.choice([1, 4] + newer * [5])), {})]])
+        # Kafka 4.4.0 does not commit an empty transaction (KAFKA-21181).
+        if (method, arguments) == (Producer.end, (True, 5)) and not stale and p.state() != "Ongoing":
+            continue
         result = method(sender, *arguments, **fields)
         now = p.describe()
         # Only Dohle fences the commit of an aborted transaction; see docs/reference/differences.md.

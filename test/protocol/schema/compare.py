@@ -27,6 +27,8 @@ REDEFINED = {("ReadShareGroupStateSummaryResponse", 0), ("ShareGroupMetadataValu
 # A version of a renamed API: same key and bytes, other name.
 RENAMED = {"ListConfigResourcesRequest": "ListClientMetricsResourcesRequest",
            "ListConfigResourcesResponse": "ListClientMetricsResourcesResponse"}
+# Tagged fields from Kafka's trunk, which no release has yet.
+UNRELEASED = {("TransactionLogValue", "LastProducerEpoch")}  # KAFKA-20357
 MAX_VERSION = 32767
 
 passed = 0
@@ -357,6 +359,8 @@ def main():
             check(name not in ours, name, "we have a message that the newer release does not")
         else:
             check(False, name, "no release has such a message")
+    for name, field in UNRELEASED:
+        ours[name]["fields"] = [f for f in ours[name]["fields"] if f["name"] != field]
     for name in sorted(set(new) & set(ours)):
         before = old.get(RENAMED.get(name, name))
         if name in RENAMED:
