@@ -196,6 +196,11 @@ static struct telemetry_instance *instance_of(struct request *request, struct uu
     return instance;
 }
 
+static bool is_reserved(struct uuid id)
+{
+    return uuid_is_zero(id) || uuid_equal(id, (struct uuid){.bytes = {[15] = 1}});
+}
+
 /* Version 4, and neither zero nor reserved by that. */
 static struct uuid random_id(struct node *node)
 {
@@ -233,13 +238,15 @@ static void answer_get(struct shard *shard, struct request *request)
     struct get_telemetry_subscriptions_response *out = request_response(request);
     struct uuid id = in->client_instance_id;
     if (uuid_is_zero(id)) id = random_id(node);
-    struct telemetry_instance *instance = out == NULL ? NULL : instance_of(request, id);
-    bool made = instance != NULL;
-    if (made) {
+    struct telemetry_instance *instance =
+        out == NULL || is_reserved(id) ? NULL : instance_of(request, id);
+    bool made = instance != NULL || (out != NULL && is_reserved(id));
+    if (made && instance == NULL) out->error_code = KAFKA_INVALID_REQUEST;
+    if (instance != NULL) {
         out->error_code = telemetry_get(instance, io_now_ms(node->io));
         count(node);
     }
-    if (made && out->error_code == KAFKA_NONE) {
+    if (instance != NULL && out->error_code == KAFKA_NONE) {
         out->client_instance_id = id;
         out->subscription_id = telemetry_subscription(instance);
         out->push_interval_ms = telemetry_wanted(instance)->interval_ms;
@@ -268,11 +275,12 @@ static void keep(void *context, const struct otlp_point *point)
         report->dropped++;
 }
 
-/* All that the report unpacks to, at most `max_bytes`. False: more than that, or not such bytes. */
-static bool unpack(struct client_metrics *metrics,
-                   const struct push_telemetry_request *in,
-                   uint8_t *room,
-                   uint32_t *size_bytes)
+/* Decompresses the report into `room`, which has `*size_bytes`. Java stops sending reports after
+ * INVALID_RECORD, so only a malformed one gets that. */
+static int16_t unpack(struct client_metrics *metrics,
+                      const struct push_telemetry_request *in,
+                      uint8_t *room,
+                      uint32_t *size_bytes)
 {
     struct decompress stream;
     uint32_t max_bytes = *size_bytes, got;
@@ -284,9 +292,12 @@ static bool unpack(struct client_metrics *metrics,
         *size_bytes += got;
     uint8_t more;
     if (*size_bytes == max_bytes) (void)decompress_read(&stream, &more, 1); /* Is that all? */
-    bool whole = stream.fault == DECOMPRESS_OK;
+    int16_t error = KAFKA_INVALID_RECORD;
+    if (stream.fault == DECOMPRESS_OK) error = KAFKA_NONE;
+    if (stream.fault == DECOMPRESS_LIMIT || stream.fault == DECOMPRESS_MEMORY)
+        error = KAFKA_TELEMETRY_TOO_LARGE;
     decompress_end(&stream);
-    return whole;
+    return error;
 }
 
 static int16_t take_report(struct request *request, struct telemetry_instance *instance)
@@ -298,26 +309,27 @@ static int16_t take_report(struct request *request, struct telemetry_instance *i
     uint32_t size_bytes = max_bytes;
     uint8_t *room = NULL;
     struct view data = in->metrics;
-    bool good = true;
+    int16_t error = KAFKA_NONE;
     if (in->metrics.null || in->metrics.size == 0) return KAFKA_NONE;
     if (in->compression_type != CODEC_NONE) {
         room = mem_take(node->mem, max_bytes);
-        good = room != NULL && unpack(node->client_metrics, in, room, &size_bytes);
-        data = view_of(room, good ? size_bytes : 0);
+        error = room == NULL ? KAFKA_TELEMETRY_TOO_LARGE
+                             : unpack(node->client_metrics, in, room, &size_bytes);
+        data = view_of(room, error == KAFKA_NONE ? size_bytes : 0);
     }
-    good = good && otlp_walk(data, keep, &report) == OTLP_OK;
+    if (error == KAFKA_NONE && otlp_walk(data, keep, &report) != OTLP_OK)
+        error = KAFKA_INVALID_RECORD;
     mem_put(node->mem, room, max_bytes);
     metric_add(&node->shard->metrics, METRIC_CLIENT_METRICS_DROPPED, report.dropped);
-    return good ? KAFKA_NONE : KAFKA_INVALID_RECORD;
+    return error;
 }
 
 static int16_t push(struct request *request)
 {
     const struct push_telemetry_request *in = request->message;
     struct node *node = node_of(request->shard);
-    static const struct uuid one = {.bytes = {[15] = 1}};
     struct uuid id = in->client_instance_id;
-    if (uuid_is_zero(id) || uuid_equal(id, one)) return KAFKA_INVALID_REQUEST;
+    if (is_reserved(id)) return KAFKA_INVALID_REQUEST;
     struct telemetry_instance *instance = instance_of(request, id);
     if (instance == NULL) return KAFKA_UNKNOWN_SERVER_ERROR;
     struct telemetry_push asked = {

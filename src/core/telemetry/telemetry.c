@@ -216,7 +216,6 @@ static int16_t judge(struct telemetry_instance *instance, const struct telemetry
     if (!due && !push->terminating) return KAFKA_THROTTLING_QUOTA_EXCEEDED;
     instance->pushed_ms = push->now_ms;
     instance->asked = false;
-    instance->terminated = push->terminating;
     if (push->subscription_id != instance->subscription) return KAFKA_UNKNOWN_SUBSCRIPTION_ID;
     if (push->compression < 0 || push->compression >= CODECS)
         return KAFKA_UNSUPPORTED_COMPRESSION_TYPE;
@@ -226,6 +225,7 @@ static int16_t judge(struct telemetry_instance *instance, const struct telemetry
 int16_t telemetry_push(struct telemetry_instance *instance, const struct telemetry_push *push)
 {
     instance->error = judge(instance, push);
+    if (instance->error == KAFKA_NONE) instance->terminated = push->terminating;
     return instance->error;
 }
 
