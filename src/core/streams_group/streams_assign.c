@@ -1,7 +1,8 @@
 /* streams_assign.c - the target assignment, by the "sticky" assignor.
  *
  * Within an even quota, an active task stays with its member, or else goes to a member that has
- * its state. The rest go to the least loaded process. Standby tasks follow the same rules, and no
+ * its state. The rest go to the least loaded process. Stateful tasks are placed first, so that they
+ * are spread evenly by themselves. Stateless and standby tasks follow the same rules, and no
  * process gets a task twice. */
 #include "base/sort.h"
 #include "core/streams_group/streams_internal.h"
@@ -141,6 +142,8 @@ static void assign_role(struct assignor *a, enum task_role role, uint64_t total)
     a->role = role;
     a->quota = total / a->member_count;
     a->spare = total % a->member_count;
+    for (uint32_t i = 0; i < a->member_count; i++)
+        if (a->members[i].target.count > a->quota && a->spare > 0) a->spare--;
     for (uint32_t i = 0; i < a->task_count; i++)
         place(a, a->by_partition[i], choose_previous);
     for (uint32_t i = 0; i < a->task_count; i++)
@@ -166,7 +169,6 @@ static bool list_tasks(struct assignor *a)
         for (uint32_t i = t->first_task[s]; i < t->first_task[s + 1]; i++) {
             a->tasks[i].subtopology = &t->value->subtopologies.items[s];
             a->tasks[i].partition = (int32_t)(i - t->first_task[s]);
-            a->tasks[i].missing = 1;
             a->by_partition[i] = &a->tasks[i];
         }
     sort_items(a->by_partition, a->task_count, sizeof(void *), compare_partitions);
@@ -218,18 +220,29 @@ static bool list_members(struct assignor *a, const struct engine_group *group)
     return a->member_count > 0;
 }
 
+enum task_kind { KIND_STATELESS, KIND_STATEFUL };
+
+/* Asks for `copies` of each task of a kind. Returns how many that makes. */
+static uint64_t want(struct assignor *a, enum task_kind kind, uint32_t copies)
+{
+    uint64_t total = 0;
+    for (uint32_t i = 0; i < a->task_count; i++) {
+        bool is_stateful = a->tasks[i].subtopology->state_changelog_topics.count > 0;
+        assert(a->tasks[i].missing == 0);
+        if (is_stateful == (kind == KIND_STATEFUL)) total += a->tasks[i].missing = copies;
+    }
+    return total;
+}
+
 static void assign_tasks(struct assignor *a, int64_t standby_replicas)
 {
-    uint64_t total = a->task_count;
     for (uint32_t i = 0; i < a->member_count; i++)
         read_previous(a, &a->members[i]);
+    uint64_t total = want(a, KIND_STATEFUL, 1);
     assign_role(a, ROLE_ACTIVE, total);
-    for (uint32_t i = 0; i < a->task_count; i++) {
-        assert(a->tasks[i].missing == 0);
-        if (a->tasks[i].subtopology->state_changelog_topics.count == 0) continue;
-        a->tasks[i].missing = (uint32_t)MIN(standby_replicas, (int64_t)a->process_count - 1);
-        total += a->tasks[i].missing;
-    }
+    total += want(a, KIND_STATELESS, 1);
+    assign_role(a, ROLE_ACTIVE, total);
+    total += want(a, KIND_STATEFUL, (uint32_t)MIN(standby_replicas, (int64_t)a->process_count - 1));
     assign_role(a, ROLE_STANDBY, total);
 }
 

@@ -84,6 +84,8 @@ static void describe_member(const struct engine_member *member,
     streams_tasks_read_current(&tasks, member);
     TASKS_READ(&tasks, TASK_TARGET, target);
     streams_tasks_sort(&tasks);
+    for (uint32_t i = 0; i < tasks.count; i++) /* It runs a task until it has revoked it. */
+        tasks.items[i].roles[TASK_ASSIGNED] |= tasks.items[i].roles[TASK_PENDING];
     TASKS_WRITE(&tasks, TASK_ASSIGNED, &out->assignment);
     TASKS_WRITE(&tasks, TASK_TARGET, &out->target_assignment);
     if (from->user_endpoint == NULL) return;

@@ -233,12 +233,14 @@ static void check_settled(struct world *w)
     REQUIRE(w, view_is(streams_group_type.base.state(&group_of(w)->base), "Stable"));
     REQUIRE(w, group_of(w)->base.members.count == CLIENTS);
     for (int i = 0; i < CLIENTS; i++) {
-        int own = 0;
+        int own = 0, stateful = 0;
         for (int t = 0; t < TASKS; t++) {
             own += w->clients[i].owned[t] == ROLE_ACTIVE;
+            stateful += t < PARTITIONS && w->clients[i].owned[t] == ROLE_ACTIVE;
             standby += w->clients[i].owned[t] == ROLE_STANDBY;
         }
         REQUIRE(w, own == TASKS / CLIENTS || own == TASKS / CLIENTS + 1);
+        REQUIRE(w, stateful == PARTITIONS / CLIENTS || stateful == PARTITIONS / CLIENTS + 1);
         active += own;
     }
     REQUIRE(w, active == TASKS && standby == PARTITIONS);

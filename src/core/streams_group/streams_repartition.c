@@ -24,7 +24,6 @@ struct vertex {
     /* Of a root. */
     const struct streams_topic *anchor; /* A source or fixed topic of the set. */
     int32_t largest;
-    bool rejects_fixed_count; /* A topic of the set exists with another count. */
 };
 
 struct solver {
@@ -162,25 +161,12 @@ static void join_group(struct solver *s,
     }
 }
 
-/* The count of all fixed topics; 0 if there is none, or they differ. */
-static int32_t common_fixed_count(const struct streams_topology *t)
-{
-    int32_t count = 0;
-    for (uint32_t i = 0; i < t->topic_names.size; i++) {
-        if (!t->topics[i].fixed) continue;
-        if (count != 0 && count != t->topics[i].wanted) return 0;
-        count = t->topics[i].wanted;
-    }
-    return count;
-}
-
-static bool add_to_set(struct solver *s, uint32_t index, int32_t fixed_count)
+static bool add_to_set(struct solver *s, uint32_t index)
 {
     struct streams_topology *t = s->t;
     const struct streams_topic *topic = &t->topics[index];
     struct vertex *root = &s->vertices[root_of(s, index)];
     root->largest = MAX(root->largest, topic->existing > 0 ? topic->existing : topic->wanted);
-    root->rejects_fixed_count |= topic->existing > 0 && topic->existing != fixed_count;
     if (given_count(topic) == 0) return true;
     if (root->anchor == NULL) root->anchor = topic;
     if (given_count(topic) == given_count(root->anchor)) return true;
@@ -191,27 +177,22 @@ static bool add_to_set(struct solver *s, uint32_t index, int32_t fixed_count)
              VIEW(", "), topic->name, VIEW("="), join_number(t->arena, given_count(topic))));
 }
 
-/* A set follows its source and fixed topics. Without any, Kafka gives it the count of the fixed
- * topics elsewhere in the topology, and would refuse topics that were created otherwise. */
+/* A set follows its source and fixed topics. Without any, it follows its largest topic, where
+ * one that exists keeps its count: Kafka 4.4.0 creates them with another. */
 static bool copartition(struct solver *s)
 {
     struct streams_topology *t = s->t;
-    int32_t fixed_count = common_fixed_count(t);
     for (int32_t at = 0; at < t->value->subtopologies.count; at++) {
         const streams_subtopology *sub = &t->value->subtopologies.items[at];
         for (int32_t i = 0; i < sub->copartition_groups.count; i++)
             join_group(s, sub, &sub->copartition_groups.items[i]);
     }
     for (uint32_t i = 0; i < t->topic_names.size; i++)
-        if (s->vertices[i].copartitioned && !add_to_set(s, i, fixed_count)) return false;
+        if (s->vertices[i].copartitioned && !add_to_set(s, i)) return false;
     for (uint32_t i = 0; i < t->topic_names.size; i++) {
         const struct vertex *root = &s->vertices[root_of(s, i)];
         if (!s->vertices[i].copartitioned || !t->topics[i].repartition) continue;
-        if (root->anchor != NULL)
-            t->topics[i].wanted = given_count(root->anchor);
-        else
-            t->topics[i].wanted =
-                fixed_count > 0 && !root->rejects_fixed_count ? fixed_count : root->largest;
+        t->topics[i].wanted = root->anchor != NULL ? given_count(root->anchor) : root->largest;
     }
     return true;
 }

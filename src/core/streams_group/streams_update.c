@@ -30,6 +30,9 @@ static bool validate_join(struct engine_heartbeat *h)
     if (in->active_tasks.count != 0 || in->standby_tasks.count != 0 || in->warmup_tasks.count != 0)
         return invalid(h, VIEW("ActiveTasks, StandbyTasks and WarmupTasks must be empty to join."));
     if (in->topology == NULL) return invalid(h, VIEW("Topology is required to join."));
+    if (in->topology->epoch < 0)
+        return engine_heartbeat_fail(h, KAFKA_STREAMS_INVALID_TOPOLOGY,
+                                     VIEW("The topology epoch must not be negative."));
     for (int32_t s = 0; s < in->topology->subtopologies.count; s++) {
         const struct streams_group_heartbeat_request_subtopology *sub =
             &in->topology->subtopologies.items[s];
@@ -208,7 +211,7 @@ static streams_member updated_metadata(const struct engine_heartbeat *h, streams
     value.client_id = h->client_id;
     value.client_host = h->client_host;
     if (!in->instance_id.null) value.instance_id = in->instance_id;
-    if (!in->rack_id.null) value.rack_id = in->rack_id;
+    if (!in->rack_id.null || in->member_epoch == 0) value.rack_id = in->rack_id;
     if (!in->process_id.null) value.process_id = in->process_id;
     if (in->rebalance_timeout_ms != -1) value.rebalance_timeout_ms = in->rebalance_timeout_ms;
     if (in->topology != NULL) value.topology_epoch = in->topology->epoch;
@@ -279,8 +282,10 @@ static bool update_topology(struct engine_heartbeat *h)
     if (value == NULL) return invalid(h, VIEW("The topology cannot be stored."));
     if (stored != NULL)
         return streams_canonical_equal(arena, stored, value) ||
-               invalid(
+               engine_heartbeat_fail(
                    h,
+                   value->epoch == stored->epoch ? KAFKA_STREAMS_INVALID_TOPOLOGY_EPOCH
+                                                 : KAFKA_INVALID_REQUEST,
                    VIEW(
                        "Topology updates are not supported. Delete the group or use another application.id."));
     engine_record_put(h->group, h->step, ENGINE_TOPICS, VIEW_NULL, value);

@@ -2,6 +2,7 @@
 from nodes import wait_for
 
 UNKNOWN_MEMBER, INVALID_REQUEST, NOT_EMPTY, NOT_FOUND, FENCED, STALE_EPOCH, INVALID_TOPOLOGY = 25, 42, 68, 69, 110, 113, 130
+TOPOLOGY_EPOCH = 131
 ROLES = ("ActiveTasks", "StandbyTasks", "WarmupTasks")
 SETTINGS = {
     "group.streams.initial.rebalance.delay.ms": 0, "group.streams.assignment.interval.ms": 0, "group.streams.max.size": 3,
@@ -108,7 +109,8 @@ def invalid_requests(cluster):
     assert describe(cluster, "invalid")["ErrorCode"] == NOT_FOUND
     assert member.beat().send(ActiveTasks=[{"SubtopologyId": "0", "Partitions": [4]}]) == INVALID_REQUEST
     assert member.send(TaskOffsets=[{"SubtopologyId": "0"}] * 2) == INVALID_REQUEST
-    assert Member(cluster, "invalid", "b", [reading("two")]).send() == INVALID_REQUEST
+    assert Member(cluster, "invalid", "b", [reading("two")]).send() == (INVALID_REQUEST if cluster[1].kind == "kafka" else TOPOLOGY_EPOCH)  # KAFKA-21370
+    assert Member(cluster, "invalid", "b").send(Topology={"Epoch": 1, "Subtopologies": [reading("two")]}) == INVALID_REQUEST
     assert [Member(cluster, "invalid", name).send() for name in "bcd"] == [0, 0, 81]
     assert cluster.request("StreamsGroupTopologyDescriptionUpdate", 0, {
         "GroupId": "invalid", "MemberId": "a", "TopologyDescription": {}})["ErrorCode"] == 35
@@ -223,12 +225,20 @@ def restart_during_revocation(cluster, kind):
     first_epoch = a.epoch
     b.beat()
     a.beat()
-    before = describe(cluster, group)
+    previous, before = cluster[1].kind, describe(cluster, group)
     cluster[1].stop()
     cluster[1].start(kind)
     wait_for_coordinator(cluster)
     assert b.beat().active == set()
-    assert describe(cluster, group) == before, (describe(cluster, group), before)
+    after = describe(cluster, group)
+    for server, description in ((previous, before), (kind, after)):
+        if server == "kafka":  # It omits the tasks that are being revoked (KAFKA-21182).
+            assert len(tasks(description["Members"][0]["Assignment"]["ActiveTasks"])) == 4
+        else:
+            assert len(tasks(description["Members"][0]["Assignment"]["ActiveTasks"])) == 8
+    if previous != kind:
+        del before["Members"][0]["Assignment"], after["Members"][0]["Assignment"]
+    assert after == before, (after, before)
     settle(a, b)
     assert (a.epoch, len(a.active), len(b.active)) == (before["GroupEpoch"], 4, 4)
     assert a.commit(first_epoch, 0) == 0
