@@ -461,6 +461,10 @@ static void api_versions(void **state)
     assert_int_equal(response.error_code, 35);
     assert_int_equal(response.api_keys.count, 1);
     assert_int_equal(response.api_keys.items[0].api_key, 18);
+    uint8_t bytes[4096];
+    uint32_t got;
+    client_send(fd, "\0\0\0\14\0\22\0\x63\0\0\0\7\0\0\xff\xff", 16); /* An unknown header. */
+    assert_int_equal(answer_id(rig, fd, bytes, &got), 7);
     ask_versions(rig, fd, 0, VIEW_EMPTY, &response, &arena); /* Still open. */
     assert_int_equal(response.error_code, 0);
     close(fd);

@@ -42,6 +42,9 @@ static bool decode_header(struct request *request,
     struct metrics *metrics = &request->shard->metrics;
     struct request_header header;
     int16_t header_version = wire_request_header_version(request->api, request->version);
+    bool is_served = version_served(request, handler);
+    /* A later version may have another header, which is only known to begin like version 1. */
+    if (!is_served) header_version = MIN(header_version, 1);
     if (!wire_decode(in, wire_form(&wire_request_header, header_version), &request->arena,
                      &header)) {
         refuse(connection, METRIC_MALFORMED_HEADER, "malformed request header");
@@ -50,7 +53,7 @@ static bool decode_header(struct request *request,
     request->correlation_id = header.correlation_id;
     request->client_id = header.client_id;
     request->body = view_of(in->at, (uint32_t)reader_left(in));
-    if (!version_served(request, handler)) {
+    if (!is_served) {
         metric_add(metrics, METRIC_UNSUPPORTED_VERSION, 1);
         if (request->api->key == API_VERSIONS_KEY) return true; /* Answered as version 0. */
         connection_drain(connection, "unsupported API version");
