@@ -33,12 +33,17 @@ def exists(commit: str) -> bool:
 
 
 def pass_record() -> Path:
-    """The file with the last commit that passed on this machine."""
+    """The file with the commit of this machine's last run, and then the jobs of that run that did not pass."""
     return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "dohle-ci/passed")
 
 
+def last_run() -> tuple[str, set[str]]:
+    commit, *unproven = (pass_record().read_text().split() if pass_record().exists() else []) or [""]
+    return commit, set(unproven)
+
+
 def find_base() -> str | None:
-    """A commit in this clone that is known to pass, if there is one. Raises ValueError for an unknown DOHLE_CI_BASE."""
+    """A commit in this clone whose results are known, if there is one. Raises ValueError for an unknown DOHLE_CI_BASE."""
     if given := os.environ.get("DOHLE_CI_BASE"):
         if not exists(given):
             raise ValueError(f'DOHLE_CI_BASE is "{given}", which is no commit of this clone; fetch it, or unset the variable')
@@ -47,7 +52,7 @@ def find_base() -> str | None:
     fork = git("merge-base", "HEAD", "origin/main") or git("merge-base", "HEAD", "main")
     if fork and fork != git("rev-parse", "HEAD"):
         return fork
-    return next(filter(exists, pass_record().read_text().split() if pass_record().exists() else []), None)
+    return next(filter(exists, last_run()[:1]), None)
 
 
 def changed_since(base: str) -> list[str]:
@@ -96,13 +101,16 @@ class Plan:
         self.clean_commit = commit_if_clean()
         self.base = find_base()
         self.changed = changed_since(self.base) if self.base else []
+        last_commit, unproven = last_run()
+        self.unproven = unproven if self.base == last_commit else set()
         table = Table((Path(__file__).parent / "SOURCES").read_text())
         self.covering = {suite for path in {*self.changed, *importers.of(self.changed)} for suite in table.covering(Path(path))}
         candidates = all_suites()
         suites = [job for job in candidates if everything or job.quick or job.always or self.is_selected(job)]
         self.left_out = len(candidates) - len(suites)
         # New code is linted even without a base.
-        if lint_base := self.base or next(filter(exists, [RELEASE]), None):
+        linted = self.base if self.unproven.isdisjoint(LINTERS) else None
+        if lint_base := linted or next(filter(exists, [RELEASE]), None):
             variant([job for job in suites if job.name in LINTERS], f"DOHLE_LINT_BASE={lint_base}")
         previous: dict[str, str] = {}
         for job in suites:
@@ -113,6 +121,8 @@ class Plan:
         self.jobs = with_builds(suites, sanitized=True, prepare=True)
 
     def is_selected(self, job: Job) -> bool:
+        if job.name in self.unproven:
+            return True
         if job.name.startswith("posix/"):
             return any(path.startswith(POSIX_SOURCES) for path in self.changed)
         return suite_of(job) in self.covering
@@ -123,8 +133,8 @@ class Plan:
         reason = f"the change since {self.base} does not touch what they cover" if self.base else "there is no base commit to compare with"
         return f"{self.left_out} suites were not run, because {reason}. .ci/run --all runs them too."
 
-    def record_pass(self) -> None:
-        """Makes this commit the base of later runs, if it has passed as it was committed."""
+    def record(self, passed: set[str]) -> None:
+        """Makes this commit the base of later runs, if it ran as it was committed. They repeat the jobs that are not in `passed`."""
         if not os.environ.get("DOHLE_CI_BASE") and self.clean_commit and self.clean_commit == commit_if_clean():
             pass_record().parent.mkdir(parents=True, exist_ok=True)
-            pass_record().write_text(self.clean_commit)
+            pass_record().write_text("\n".join([self.clean_commit, *(job.name for job in self.jobs if job.name not in passed)]))

@@ -44,10 +44,14 @@ def names(jobs):
     return [job.name for job in jobs]
 
 
+def record_pass(plan, but=()):
+    plan.record({job.name for job in plan.jobs} - set(but))
+
+
 def added_by(*paths, change=commit):
     """The suites that the change adds to the fixed part."""
     fixed = ci.Plan()
-    fixed.record_pass()
+    record_pass(fixed)
     change(*paths)
     return set(names(ci.Plan().jobs)) - set(names(fixed.jobs))
 
@@ -137,7 +141,7 @@ def test_an_untracked_file_is_a_change():
 
 
 def test_moving_a_file_away_is_a_change():
-    ci.Plan().record_pass()
+    record_pass(ci.Plan())
     (ci.ROOT / "docs/old.png").rename(ci.ROOT / "old.png")
     commit()
     assert SITE in names(ci.Plan().jobs)
@@ -150,28 +154,41 @@ def test_new_code_is_linted_with_and_without_a_base(monkeypatch):
     release, passed = commit("a"), commit("b")
     monkeypatch.setattr(ci, "RELEASE", release)
     assert f"DOHLE_LINT_BASE={release}" in command()
-    ci.Plan().record_pass()
+    record_pass(ci.Plan())
     assert f"DOHLE_LINT_BASE={passed}" in command()
+    record_pass(ci.Plan(), but=["test/project/tidy/run-test"])
+    assert f"DOHLE_LINT_BASE={release}" in command()
+
+
+def test_a_suite_is_repeated_until_it_has_passed():
+    fixed = set(names(ci.Plan().jobs))
+    record_pass(ci.Plan(everything=True), but=[SITE])
+    for path in "ab":
+        commit(path)
+        assert {name for name in set(names(ci.Plan().jobs)) - fixed if name.startswith("test/")} == {SITE}
+        record_pass(ci.Plan(), but=[SITE])
+    record_pass(ci.Plan())
+    assert set(names(ci.Plan().jobs)) == fixed
 
 
 def test_only_a_run_of_an_unmodified_commit_becomes_the_base(monkeypatch):
     plan = ci.Plan()
     write("new")
-    plan.record_pass()
-    ci.Plan().record_pass()
+    record_pass(plan)
+    record_pass(ci.Plan())
     head = commit()
-    plan.record_pass()
+    record_pass(plan)
     with monkeypatch.context() as patch:
         patch.setenv("DOHLE_CI_BASE", head)
-        ci.Plan().record_pass()
+        record_pass(ci.Plan())
     assert ci.find_base() is None
-    ci.Plan().record_pass()
+    record_pass(ci.Plan())
     assert ci.find_base() == head
 
 
 def test_the_base_is_the_given_commit_else_the_fork_from_main_else_the_last_pass(monkeypatch):
     passed = commit("a")
-    ci.Plan().record_pass()
+    record_pass(ci.Plan())
     fork = commit("b")
     assert ci.find_base() == passed
     ci.pass_record().write_text("0" * 40)
