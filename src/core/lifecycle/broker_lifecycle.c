@@ -88,6 +88,12 @@ static int64_t check_replacement(struct broker_lifecycle *life, const struct bro
     return life->may_be_replaced ? MIN(due_ms, until_ms) : due_ms;
 }
 
+/* One of two voters can append a fence alone, and it is committed when the other one returns. */
+static bool needs_early_acks_feature(const struct broker_facts *facts)
+{
+    return facts->may_be_fenced_early && !facts->sessionless;
+}
+
 /* A firewall can make the voters refuse connections too, but it ends no process. */
 static enum early_acks_waiver waiver_of(const struct broker_lifecycle *life,
                                         const struct broker_facts *facts)
@@ -96,15 +102,14 @@ static enum early_acks_waiver waiver_of(const struct broker_lifecycle *life,
         life->error != KAFKA_NONE && facts->now_ms - life->contact_ms >= life->options.session_ms;
     if (is_unheard || (facts->peers.voters_refuse && facts->exited_epoch > 0))
         return EARLY_ACKS_NO_CONTROLLER;
-    return facts->may_be_fenced_early && !facts->needed_voter ? EARLY_ACKS_NO_WAIVER
-                                                              : EARLY_ACKS_NO_EARLY_FENCING;
+    return needs_early_acks_feature(facts) ? EARLY_ACKS_NO_WAIVER : EARLY_ACKS_NO_EARLY_FENCING;
 }
 
 /* An amendment that has timed out can still take effect, and undo a later one. */
 static enum early_acks_state early_acks_after(enum early_acks_state state,
                                               const struct broker_facts *facts)
 {
-    bool wanted = facts->wants_early_acks && facts->may_be_fenced_early && !facts->needed_voter;
+    bool wanted = facts->wants_early_acks && needs_early_acks_feature(facts);
     if (state == EARLY_ACKS_NONE || state == EARLY_ACKS_WITHDRAWN) {
         if (facts->has_early_acks) return EARLY_ACKS_WITHDRAWN;
         return wanted ? EARLY_ACKS_REQUESTED : EARLY_ACKS_NONE;

@@ -388,11 +388,11 @@ static void test_a_failing_amendment_does_not_cost_the_session(void **state)
 static void test_early_acks_need_no_registration_without_a_controller(void **state)
 {
     struct fixture f = wanting_early_acks();
-    f.facts.needed_voter = true;
+    f.facts.needed_voter = f.facts.sessionless = true;
     EXPECT(f, NOTHING);
     assert_int_equal(f.life.early_acks_waiver, EARLY_ACKS_NO_EARLY_FENCING);
 
-    f.facts.needed_voter = false;
+    f.facts.sessionless = false; /* It is one of two voters. */
     f.facts.peers.voters_refuse = true;
     EXPECT(f, AMENDMENT);
     assert_int_equal(f.life.early_acks_waiver, EARLY_ACKS_NO_WAIVER);
