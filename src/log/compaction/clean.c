@@ -126,7 +126,7 @@ static void clean_copy_producer(void *context, struct map_node *node)
 static uint64_t clean_map_limit(const struct log *log)
 {
     uint64_t bytes = log->logs->cleaner->memory.used;
-    return MAX(bytes >> MIN(2 * log->cleaner.failures, 32U), MIN(bytes, CLEAN_BUFFER_BYTES_MIN));
+    return MAX(bytes >> MIN(2U * log->cleaner.failures, 32U), MIN(bytes, CLEAN_BUFFER_BYTES_MIN));
 }
 
 static struct clean *clean_new(struct log *log, const struct clean_range *range)

@@ -17,7 +17,7 @@
 #include "log/shard/shard.h"
 
 /* partition.c has the table of transitions. */
-enum log_state {
+enum log_state : uint8_t {
     LOG_CLOSED,     /* Only its name and its checkpointed offsets are known. */
     LOG_LOADING,    /* A job reads its files; callers wait. */
     LOG_READY,      /* Serves reads and appends. */
@@ -29,7 +29,7 @@ enum log_state {
 };
 #define LOG_STATES (LOG_DELETED + 1)
 
-enum log_kind {
+enum log_kind : uint8_t {
     LOG_KIND_REPLICA,
     LOG_KIND_METADATA, /* The metadata log. It is not in the checkpoint files. */
     LOG_KIND_FUTURE,   /* The copy that a move makes, in a -future directory. */
@@ -53,22 +53,23 @@ struct log_hint {
 #define LOG_HINT_TRUST_MS 1000
 
 /* How a file compares with memory, once the queued jobs have run. */
-enum log_file_state { LOG_FILE_ABSENT, LOG_FILE_CURRENT, LOG_FILE_OUTDATED };
+enum log_file_state : uint8_t { LOG_FILE_ABSENT, LOG_FILE_CURRENT, LOG_FILE_OUTDATED };
 
 /* What an operator has asked of the next load. */
-enum log_next_load {
+enum log_next_load : uint8_t {
     LOG_LOAD_PLAIN,
     LOG_LOAD_PUT_BACK,  /* First rename its -stray directory, by `suffix_id`. */
     LOG_LOAD_ACCEPTING, /* Go on without what is missing. */
 };
 
 /* See log_topic_id.h. */
-enum log_identity { LOG_IDENTITY_KNOWN, LOG_IDENTITY_ASSUMED };
+enum log_identity : uint8_t { LOG_IDENTITY_KNOWN, LOG_IDENTITY_ASSUMED };
 
 /* Values of log_task.kind. */
 enum log_truncation_kind { LOG_TRUNCATE_TO, LOG_TRUNCATE_FULLY, LOG_RESTORE_SNAPSHOT };
 
-/* A node has one for each partition, and most are idle: keep it small. */
+/* A node has one for each partition, and most are idle. It must not grow: a node that an earlier
+ * release has filled would have no memory left to respond. */
 struct log {
     struct map_node node; /* In logs->map; a future replica's key has one more byte. */
     struct logs *logs;
@@ -81,16 +82,19 @@ struct log {
     enum log_identity identity;
     enum log_kind kind;
     enum log_state state;
-    int error;       /* If offline: an enum log_result or -errno. */
-    uint32_t jobs;   /* Private to jobs.c. */
-    uint32_t holds;  /* Jobs and queries that point to it. It is not freed before they end. */
-    bool has_dir;    /* Its directory exists. */
-    bool configured; /* It has its topic's config. No record is deleted before that. */
-    bool modified;   /* A clean shutdown has files to write for it. */
-    bool background; /* Only a periodic task has used it, so it may be closed again. */
-    bool marked_new; /* It has a creation marker (format/creation_marker.h). */
-    bool has_copies; /* See log_set_has_copies(). */
-    bool incoming;   /* See log_set_incoming(). */
+    int error;          /* If offline: an enum log_result or -errno. */
+    uint32_t jobs;      /* Private to jobs.c. */
+    uint32_t holds;     /* Jobs and queries that point to it. It is not freed before they end. */
+    bool has_dir;       /* Its directory exists. */
+    bool configured;    /* It has its topic's config. No record is deleted before that. */
+    bool modified;      /* A clean shutdown has files to write for it. */
+    bool background;    /* Only a periodic task has used it, so it may be closed again. */
+    bool marked_new;    /* It has a creation marker (format/creation_marker.h). */
+    bool has_copies;    /* See log_set_has_copies(). */
+    bool incoming;      /* See log_set_incoming(). */
+    bool queue_running; /* The first of `works` runs or is finishing. */
+    enum log_file_state missing_file; /* See missing_head.h. */
+    enum log_next_load next_load;
 
     /* Offsets, leader epochs and producers (update.c). */
     int64_t start;       /* Log start offset: the lowest that clients may read. */
@@ -159,19 +163,16 @@ struct log {
     int events;             /* Not delivered yet. */
     int lookup_error;       /* Of the last lookup; reported once. */
     int times_error;        /* Of the last log_times_load(); reported once. */
+    int32_t emptied_epoch;  /* See log_emptied_epoch(). */
 
     /* The job queue (jobs.c). */
-    bool queue_running; /* The first of `works` runs or is finishing. */
-    struct list works;  /* struct log_work. */
+    struct list works; /* struct log_work. */
 
     /* The progress of jobs in higher layers: recovery, truncation, retention, compaction, moves. */
     struct log_recovery recovery;
-    struct list recovering;           /* Linked while it needs recovery. */
-    struct log_losses *losses;        /* NULL unless it has lost something (damage.h). */
-    enum log_file_state missing_file; /* See missing_head.h. */
-    enum log_next_load next_load;
-    int32_t emptied_epoch; /* See log_emptied_epoch(). */
-    struct {               /* See healing/scrub.c. */
+    struct list recovering;    /* Linked while it needs recovery. */
+    struct log_losses *losses; /* NULL unless it has lost something (damage.h). */
+    struct {                   /* See healing/scrub.c. */
         struct list link;
         int64_t end; /* A scrub that has begun reads the segments that begin below it; else 0. */
         int64_t oldest_wall_ms;   /* Of a closed log: see log_oldest_file_ms(). */
@@ -200,7 +201,7 @@ struct log {
         int64_t keep_deletions_ms; /* See log_keep_deletions(). */
         int64_t retry_ms;          /* Monotonic: no compaction starts earlier. */
         uint32_t waits;            /* Sweeps that found it cleanable since its last compaction. */
-        uint32_t failures;         /* Consecutive failed compactions. */
+        uint16_t failures;         /* Consecutive failed compactions. */
         bool uncleanable;          /* Not compacted until it is healed or the node restarts. */
     } cleaner;
     struct log_move *move; /* Its move to another log directory, or NULL. */

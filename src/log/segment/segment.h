@@ -66,8 +66,6 @@ struct segment {
     int64_t created_wall_ms;
     int64_t modified_wall_ms;
     int64_t jitter_ms;
-    bool times_known; /* `max_time` is set. */
-    bool first_known; /* `first_timestamp_ms` is set, or there is no batch. */
 
     uint32_t compactions;   /* How often compaction has replaced its files since the load. */
     uint32_t missed_bytes;  /* Where the end of a read last missed the page cache; 0: never. */
@@ -76,6 +74,8 @@ struct segment {
     uint32_t resume_count;  /* Producer snapshots above its base. */
     bool resume_lone;       /* There is only one, written by a clean shutdown. */
 
+    bool times_known;      /* `max_time` is set. */
+    bool first_known;      /* `first_timestamp_ms` is set, or there is no batch. */
     bool has_file;         /* Its .log file exists. */
     bool sealing;          /* A job reads its indexes, so they may not change or be unloaded. */
     bool seal_awaits_sync; /* `sealing` lasts only until its last bytes are flushed. */
@@ -85,7 +85,7 @@ struct segment {
     bool index_bad;        /* The index files contradict the batches and must be rebuilt. */
 
     /* No checksum covers the leader epochs of its batches, nor those of the log. */
-    enum {
+    enum : uint8_t {
         SEGMENT_EPOCHS_UNCHECKED,
         SEGMENT_EPOCHS_AGREE,  /* They did once, so a batch that differs now is damaged. */
         SEGMENT_EPOCHS_DIFFER, /* Nothing shows which side is wrong, so reads do not compare. */
