@@ -15,7 +15,7 @@ CLOCKS = {"commitTimestamp", "currentStateTimestamp", "Timestamp", "AssignmentTi
 TIES = {"ShareGroupTargetAssignmentMember": {"TopicPartitions"}, "ShareGroupCurrentMemberAssignment": {"AssignedPartitions"},
         "StreamsGroupTargetAssignmentMember": {"ActiveTasks", "StandbyTasks"},
         "StreamsGroupCurrentMemberAssignment": {"ActiveTasks", "StandbyTasks", "PreviousMemberEpoch"},
-        "TransactionLog": {"ProducerId", "PreviousProducerId"}}
+        "TransactionLog": {"ProducerId", "PreviousProducerId", "LastProducerEpoch"}}  # Kafka 4.4.0 lacks the last (KAFKA-20357).
 
 
 def key_names(prefixes):
