@@ -49,12 +49,15 @@ static void while_it_loads(struct check_run *run)
 static int16_t state_of(struct classic *m)
 {
     int64_t limit_ms = peer_now_ms() + START_MS;
-    int16_t error;
-    do {
-        error = classic_sync(m);
-        if (run_coordinator_not_ready(error)) run_wait(m->run, 50);
-    } while (run_coordinator_not_ready(error) && !m->run->over && peer_now_ms() < limit_ms);
-    return error;
+    for (;;) {
+        int16_t error = classic_sync(m);
+        /* While the coordinator loads, only a sync gets this error (KAFKA-21468). */
+        bool loads = error == KAFKA_REBALANCE_IN_PROGRESS && classic_beat(m, 1) == KAFKA_NONE;
+        if ((!loads && !run_coordinator_not_ready(error)) || m->run->over ||
+            peer_now_ms() >= limit_ms)
+            return error;
+        run_wait(m->run, 50);
+    }
 }
 
 static void silent_behind_it(struct check_run *run)
