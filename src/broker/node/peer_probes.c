@@ -199,9 +199,11 @@ static void idle_done(struct peer_watch *idle, const struct net_response *respon
         idle->due_ms = idle->sent_ms + IDLE_TIMEOUTS * idle->timeout_ms;
 }
 
-/* Returns when to call it again. */
+/* Returns when to call it again. A Kafka broker needs none, and would count it towards
+ * max.connections.per.ip. */
 static int64_t keep_idle_connection(struct probe *probe)
 {
+    if (!probe->watch.gathers_evidence) return INT64_MAX;
     if (probe->watch.link.state != LINK_STANDING || probe->watch.link.pending_until_ms != 0)
         return INT64_MAX;
     if (peer_watch_is_due(&probe->idle)) {
