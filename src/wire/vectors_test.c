@@ -218,7 +218,12 @@ static void test_w9_to_w20_verdicts(void **state)
         char *rest = text;
         const char *message = part(&rest);
         int16_t version = (int16_t)strtol(part(&rest), NULL, 10);
-        const char *input = part(&rest), *verdicts = part(&rest);
+        const char *input = part(&rest);
+        char *verdicts = part(&rest);
+        /* This bit turns tag 0 into tag 4, which 4.4.0 skips as unknown (KAFKA-20357). */
+        if (strcmp(message, "TransactionLogValue") == 0 && strcmp(input, "tagged") == 0 &&
+            version == 1)
+            verdicts[378] = '0';
         const struct wire_form *form =
             wire_form(wire_message_by_name(view_of_string(message)), version);
         uint32_t before = differ;
