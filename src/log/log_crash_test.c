@@ -138,6 +138,7 @@ CRASH_TEST(delete_records)
 CRASH_TEST(delete_log)
 CRASH_TEST(transactions)
 CRASH_TEST(compact)
+CRASH_TEST(split)
 CRASH_TEST(retain)
 CRASH_TEST(expire)
 CRASH_TEST(lookups)
@@ -156,6 +157,7 @@ int main(void)
         cmocka_unit_test(crash_delete_log),
         cmocka_unit_test(crash_transactions),
         cmocka_unit_test(crash_compact),
+        cmocka_unit_test(crash_split),
         cmocka_unit_test(crash_retain),
         cmocka_unit_test(crash_lookups),
         cmocka_unit_test(crash_expire),

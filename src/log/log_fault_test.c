@@ -32,6 +32,7 @@ static const struct script scripts[] = {
     {"delete_log",      script_delete_log     },
     {"transactions",    script_transactions   },
     {"compact",         script_compact        },
+    {"split",           script_split          },
     {"retain",          script_retain         },
     {"expire",          script_expire         },
     {"lookups",         script_lookups        },

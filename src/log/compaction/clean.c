@@ -148,6 +148,7 @@ static struct clean *clean_new(struct log *log, const struct clean_range *range)
     clean->dirty_end = range->dirty_end;
     clean->map_bytes = clean_map_limit(log);
     clean->group_max = MAX(logs->files->max / 8, 2u);
+    clean->split_bytes = logs->cleaner->split_bytes;
     clean->map.hash_key[0] = io_random(logs->io, IO_RANDOM_HASH);
     clean->map.hash_key[1] = io_random(logs->io, IO_RANDOM_HASH);
     int error = clean_gather_sources(clean);
@@ -200,12 +201,55 @@ static int clean_hold_sources(struct clean *clean)
     return LOG_OK;
 }
 
-/* Replace the group's segments by the output. */
+/* Get the memory for the segments that a split adds. False: there is none. */
+static bool clean_prepare_segments(struct clean *clean)
+{
+    struct log *log = clean->log;
+    for (uint32_t i = 1; i <= clean->split_count; i++) {
+        struct clean_output *out = clean_output_at(clean, i);
+        if (out->added == NULL) out->added = segment_new(log->logs->mem, log, out->base);
+        if (out->added == NULL) return false;
+    }
+    return segment_list_reserve(log->logs->mem, log, clean->split_count);
+}
+
+/* Let `kept` describe the output's files, which end at the offset `end`. */
+static void clean_take_output(struct clean *clean,
+                              struct clean_output *out,
+                              struct segment *kept,
+                              int64_t end)
+{
+    struct log *log = clean->log;
+    struct logs *logs = log->logs;
+    index_cache_evict(logs, kept);
+    index_unload(logs->mem, &kept->txns);
+    kept->offsets = (struct index){.width = INDEX_OFFSET_BYTES};
+    kept->times = (struct index){.width = INDEX_TIME_BYTES};
+    kept->txns = out->txns;
+    kept->txns.stored = kept->txns.count;
+    kept->txns_unverified = 0;
+    kept->txns_bad = false;
+    /* The segment owns it now. */
+    uint64_t moved = (uint64_t)kept->txns.capacity * kept->txns.width;
+    clean->memory.mem.used_bytes -= moved;
+    out->txns = (struct index){0};
+    kept->size_bytes = (uint32_t)out->bytes;
+    segment_set_flushed(kept, end);
+    kept->max_time = out->max_time;
+    kept->modified_wall_ms = clean->sources[clean->group_to - 1].modified_wall_ms;
+    kept->first_timestamp_ms = out->first_timestamp_ms;
+    kept->times_known = kept->first_known = true;
+    kept->sealed = true;
+    kept->compactions++;
+    kept->index_bad = false;
+    log_set_size(log, log->size_bytes + out->bytes);
+}
+
+/* Replace the group's segments by the outputs. */
 static void clean_take_group(struct clean *clean)
 {
     struct log *log = clean->log;
     struct logs *logs = log->logs;
-    struct clean_output *out = &clean->out;
     uint32_t from = clean_index_of(log, clean->sources[clean->group_from].base);
     uint32_t count = clean->group_to - clean->group_from;
     struct segment *kept = log->segments[from];
@@ -230,28 +274,19 @@ static void clean_take_group(struct clean *clean)
             (log->segment_count - from - count) * sizeof(log->segments[0]));
     log->segment_count -= count - 1;
 
-    index_cache_evict(logs, kept);
-    index_unload(logs->mem, &kept->txns);
-    kept->offsets = (struct index){.width = INDEX_OFFSET_BYTES};
-    kept->times = (struct index){.width = INDEX_TIME_BYTES};
-    kept->txns = out->txns;
-    kept->txns.stored = kept->txns.count;
-    kept->txns_unverified = 0;
-    kept->txns_bad = false;
-    /* The segment owns it now. */
-    uint64_t moved = (uint64_t)kept->txns.capacity * kept->txns.width;
-    clean->memory.mem.used_bytes -= moved;
-    out->txns = (struct index){0};
-    kept->size_bytes = (uint32_t)out->bytes;
-    segment_set_flushed(kept, end);
-    kept->max_time = out->max_time;
-    kept->modified_wall_ms = clean->sources[clean->group_to - 1].modified_wall_ms;
-    kept->first_timestamp_ms = out->first_timestamp_ms;
-    kept->times_known = kept->first_known = true;
-    kept->sealed = true;
-    kept->compactions++;
-    kept->index_bad = false;
-    log_set_size(log, log->size_bytes + out->bytes);
+    for (uint32_t i = 0; i <= clean->split_count; i++) {
+        struct clean_output *out = clean_output_at(clean, i);
+        if (i > 0) {
+            out->added->has_file = true;
+            out->added->created_wall_ms = kept->created_wall_ms;
+            kept = out->added;
+            out->added = NULL;
+            [[maybe_unused]] bool has_room = segment_insert(logs->mem, log, from + i, kept);
+            assert(has_room);
+        }
+        clean_take_output(clean, out, kept,
+                          i < clean->split_count ? clean_output_at(clean, i + 1)->base : end);
+    }
 }
 
 static void clean_submit(struct clean *clean, int64_t (*run)(struct io *io, void *argument));
@@ -363,15 +398,28 @@ static void clean_submit_throttled(struct clean *clean)
     clean_submit(clean, clean_run);
 }
 
+/* The .swap file may be durable already, so the swap must be completed. */
+static void clean_retry_swap(struct clean *clean, int64_t error)
+{
+    struct logs *logs = clean->log->logs;
+    log_error(clean->log, error, "compact", NULL);
+    logs->cleaner->next_ms = io_now_ms(logs->io) + CLEAN_RETRY_MS;
+    logs->cleaner->retrying = clean;
+}
+
 /* Take the next step after a successful slice. */
 static void clean_continue(struct clean *clean)
 {
     struct log *log = clean->log;
     if (clean->phase == CLEAN_SWAP && clean->replaced) {
+        if (!clean_prepare_segments(clean)) {
+            clean_retry_swap(clean, -ENOMEM);
+            return;
+        }
         clean_take_group(clean);
         clean_output_free(clean, log->logs->io);
         clean->begun = clean->committed = clean->replaced = false;
-        clean->renamed = 0;
+        clean->renamed = clean->split_count = 0;
         clean->group_from = clean->group_to;
         clean->phase = CLEAN_COPY;
     }
@@ -417,10 +465,7 @@ static void clean_ran(struct io_op *op)
     bool committed = clean->phase == CLEAN_SWAP && clean->begun;
     struct log_directory *directory = clean->log->directory;
     if (committed && disk_is_temporary(op->result) && directory->error == 0) {
-        /* The .swap file may be durable already, so the swap must be completed. */
-        log_error(clean->log, op->result, "compact", NULL);
-        clean->log->logs->cleaner->next_ms = io_now_ms(clean->log->logs->io) + CLEAN_RETRY_MS;
-        clean->log->logs->cleaner->retrying = clean;
+        clean_retry_swap(clean, op->result);
         return;
     }
     if (clean->phase == CLEAN_MAP || committed)
@@ -567,6 +612,7 @@ void logs_clean_init(struct logs *logs)
 {
     logs->cleaner->memory = logs_account(logs, &logs->limits->compaction_bytes, 0);
     logs->cleaner->threads = 1;
+    logs->cleaner->split_bytes = CLEAN_SPLIT_BYTES;
     if (!logs->options.cleaner_off)
         rounds_join(logs_rounds(logs, BACKGROUND_COMPACTION), &logs->cleaner->round);
     logs->cleaner->next_ms = log_after_ms(logs->started_ms, logs->options.cleaner_backoff_ms);

@@ -32,8 +32,10 @@ enum clean_phase {
     CLEAN_DONE,
 };
 
-/* The output of one group. */
+/* A segment that replaces a group. */
 struct clean_output {
+    int64_t base;
+    struct segment *added; /* Its entry for the log's list, unless it is the group's first. */
     struct io_file *file;
     uint64_t bytes;
     uint32_t since_index_bytes;
@@ -47,6 +49,11 @@ struct clean_output {
 };
 
 #define CLEAN_KEPT_KEY_BITS 65536U
+
+/* A batch can grow when it gets a delete horizon or is compressed again. So an output beyond this
+ * size is split, before it reaches the 2 GiB that an index can address (KAFKA-20036). */
+#define CLEAN_SPLIT_BYTES (UINT32_C(7) << 28U)
+#define CLEAN_SPLITS_MAX  15U
 
 struct clean {
     struct io_op op;
@@ -85,9 +92,12 @@ struct clean {
     struct io_file *file; /* Of the source that is being read. */
     uint32_t source;      /* Its index; during COPY: in the group. */
     int64_t next_offset;  /* The lowest base offset that the next batch may have. */
-    uint32_t group_from;  /* Sources [from, to) become one segment. */
+    uint32_t group_from;  /* Sources [from, to) are replaced together. */
     uint32_t group_to;
     struct clean_output out;
+    struct clean_output split[CLEAN_SPLITS_MAX]; /* The group's outputs before `out`. */
+    uint32_t split_count;
+    uint32_t split_bytes;
     struct io *io;
     bool begun;          /* The phase's first slice is over. */
     bool committed;      /* SWAP: the output is named .swap, durably. */
@@ -100,6 +110,12 @@ struct clean {
 };
 
 void clean_free(struct clean *clean);
+
+/* The group's outputs in the order of their offsets, up to and including `split_count`. */
+static inline struct clean_output *clean_output_at(struct clean *clean, uint32_t i)
+{
+    return i < clean->split_count ? &clean->split[i] : &clean->out;
+}
 
 /* Bytes read and written in one slice: a few milliseconds' worth, so that other jobs can run. */
 #define CLEAN_SLICE_BYTES (4u * 1024u * 1024u)

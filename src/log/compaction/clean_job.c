@@ -5,7 +5,7 @@
  * 3. SWAP syncs it with its indexes and renames it to .swap. That is the commit point: after a
  *    crash before it, recovery discards the output, and after one beyond it, the sources. Then the
  *    sources become .deleted and the output loses its suffix. A failed SWAP continues where it
- *    stopped. */
+ *    stopped. If a group has several outputs, its first is renamed last. */
 #include "log/compaction/clean_job.h"
 
 #include <errno.h>
@@ -189,13 +189,12 @@ static void clean_group(struct clean *clean)
     clean->group_to = to;
 }
 
-static int clean_copy_first(struct clean *clean, struct io *io)
+static int clean_open_output(struct clean *clean, struct io *io, int64_t base)
 {
     struct clean_output *out = &clean->out;
-    clean_group(clean);
-    clean->source = clean->group_from;
     *out = (struct clean_output){
-        .last_offset = clean_group_base(clean) - 1,
+        .base = base,
+        .last_offset = base - 1,
         .offsets = index_new(INDEX_OFFSET_BYTES),
         .times = index_new(INDEX_TIME_BYTES),
         .txns = index_new(INDEX_TXN_BYTES),
@@ -203,8 +202,15 @@ static int clean_copy_first(struct clean *clean, struct io *io)
         .first_timestamp_ms = -1,
     };
     sink_init(&out->buffer, &clean->memory.mem, UINT32_MAX);
-    struct disk_path path = clean_path(clean, clean_group_base(clean), ".log.cleaned");
+    struct disk_path path = clean_path(clean, base, ".log.cleaned");
     return disk_create(io, path.text, IO_OPEN_TRUNCATE, &out->file);
+}
+
+static int clean_copy_first(struct clean *clean, struct io *io)
+{
+    clean_group(clean);
+    clean->source = clean->group_from;
+    return clean_open_output(clean, io, clean_group_base(clean));
 }
 
 static int clean_flush(struct clean *clean, struct io *io)
@@ -217,6 +223,16 @@ static int clean_flush(struct clean *clean, struct io *io)
     return put < 0 ? (int)put : 0;
 }
 
+/* Continue in another output. */
+static int clean_split(struct clean *clean, struct io *io)
+{
+    int error = clean->split_count == CLEAN_SPLITS_MAX ? -EFBIG : clean_flush(clean, io);
+    if (error < 0) return error;
+    sink_free(&clean->out.buffer);
+    clean->split[clean->split_count++] = clean->out;
+    return clean_open_output(clean, io, clean->out.last_offset + 1);
+}
+
 /* Index one output batch. */
 static int clean_note(struct clean *clean, const struct batch_header *header)
 {
@@ -224,8 +240,7 @@ static int clean_note(struct clean *clean, const struct batch_header *header)
     struct mem *mem = &clean->memory.mem;
     if (!index_reserve(mem, &out->offsets, 1) || !index_reserve(mem, &out->times, 2))
         return -ENOMEM;
-    int64_t base = clean_group_base(clean);
-    struct segment_indexes indexes = {base, &out->offsets, &out->times, &out->max_time};
+    struct segment_indexes indexes = {out->base, &out->offsets, &out->times, &out->max_time};
     if (batch_last_offset(header) <= out->last_offset) return -EBADMSG;
     bool due = out->since_index_bytes > clean->config.index_interval_bytes;
     if (out->bytes == 0) out->first_timestamp_ms = header->max_timestamp;
@@ -258,8 +273,9 @@ static int clean_slice_copy(struct clean *clean, struct io *io)
         if (result != SCAN_BATCH) return -EBADMSG;
         clean->slice_bytes += batch_size(&clean->scan.header);
         struct batch_header header;
-        bool kept;
-        int error = clean_filter_batch(clean, &header, &kept);
+        bool kept = false;
+        int error = clean->out.bytes > clean->split_bytes ? clean_split(clean, io) : 0;
+        if (error == 0) error = clean_filter_batch(clean, &header, &kept);
         if (error == 0 && kept) error = clean_note(clean, &header);
         if (error == 0 && clean->out.buffer.size_bytes >= buffer_bytes)
             error = clean_flush(clean, io);
@@ -301,10 +317,9 @@ static struct disk_path clean_file_path(const struct clean *clean,
 }
 
 /* Write the indexes to their .cleaned files and sync everything. */
-static int clean_finish_output(struct clean *clean, struct io *io)
+static int clean_finish_output(struct clean *clean, struct io *io, struct clean_output *out)
 {
-    struct clean_output *out = &clean->out;
-    int64_t base = clean_group_base(clean);
+    int64_t base = out->base;
     segment_index_last_time(
         &(struct segment_indexes){base, &out->offsets, &out->times, &out->max_time});
     io_disk_set_modified(io, out->file, clean->sources[clean->group_to - 1].modified_wall_ms);
@@ -322,10 +337,9 @@ static int clean_finish_output(struct clean *clean, struct io *io)
 }
 
 /* Rename .cleaned to .swap. The .log file goes first, because it is the commit point. */
-static int clean_rename_to_swap(struct clean_walk *walk)
+static int clean_rename_to_swap(struct clean_walk *walk, int64_t base)
 {
     const struct clean *clean = walk->clean;
-    int64_t base = clean_group_base(clean);
     struct disk_path dir = log_dir_path(clean->log);
     for (size_t k = 0; k < ARRAY_SIZE(clean_suffixes); k++) {
         int error = clean_rename(walk, clean_file_path(clean, base, k, ".cleaned"),
@@ -338,8 +352,7 @@ static int clean_rename_to_swap(struct clean_walk *walk)
 
 static int clean_replace(struct clean_walk *walk)
 {
-    const struct clean *clean = walk->clean;
-    int64_t base = clean_group_base(clean);
+    struct clean *clean = walk->clean;
     for (uint32_t i = clean->group_from; i < clean->group_to; i++) {
         int64_t source = clean->sources[i].base;
         for (size_t k = 0; k < ARRAY_SIZE(clean_suffixes); k++) {
@@ -352,27 +365,33 @@ static int clean_replace(struct clean_walk *walk)
         if (error < 0) return error;
     }
     /* Without its suffix, the output would overlap the sources that a power failure brings back. */
-    if (clean->group_to - clean->group_from > 1) {
+    if (clean->group_to - clean->group_from > 1 || clean->split_count > 0) {
         int error = io_disk_sync_dir(walk->io, log_dir_path(clean->log).text);
         if (error < 0) return error;
     }
-    for (size_t k = 0; k < ARRAY_SIZE(clean_suffixes); k++) {
-        int error = clean_rename(walk, clean_file_path(clean, base, k, ".swap"),
-                                 clean_file_path(clean, base, k, ""));
-        if (error < 0) return error;
+    for (uint32_t i = 0; i <= clean->split_count; i++) {
+        int64_t base = clean_output_at(clean, i)->base;
+        for (size_t k = 0; k < ARRAY_SIZE(clean_suffixes); k++) {
+            int error = clean_rename(walk, clean_file_path(clean, base, k, ".swap"),
+                                     clean_file_path(clean, base, k, ""));
+            if (error < 0) return error;
+        }
     }
     return io_disk_sync_dir(walk->io, log_dir_path(clean->log).text);
 }
 
 static int clean_slice_swap(struct clean *clean, struct io *io)
 {
-    if (!clean->begun) {
-        int error = clean_finish_output(clean, io);
+    int error = 0;
+    for (uint32_t i = 0; !clean->begun && i <= clean->split_count; i++) {
+        error = clean_finish_output(clean, io, clean_output_at(clean, i));
         if (error < 0) return error;
-        clean->begun = true;
     }
+    clean->begun = true;
     struct clean_walk walk = {clean, io, 0};
-    int error = clean_rename_to_swap(&walk);
+    /* Recovery discards a .swap file while there is a .cleaned file with a lower base. */
+    for (uint32_t i = clean->split_count + 1; error == 0 && i > 0; i--)
+        error = clean_rename_to_swap(&walk, clean_output_at(clean, i - 1)->base);
     if (error < 0) return error;
     clean->committed = true;
     error = clean_replace(&walk);
@@ -399,23 +418,28 @@ int64_t clean_run(struct io *io, void *argument)
 void clean_output_free(struct clean *clean, struct io *io)
 {
     struct mem *mem = &clean->memory.mem;
-    struct clean_output *out = &clean->out;
-    if (out->file != NULL) io_disk_close(io, out->file);
-    index_unload(mem, &out->offsets);
-    index_unload(mem, &out->times);
-    index_unload(mem, &out->txns);
-    sink_free(&out->buffer);
-    *out = (struct clean_output){0};
+    for (uint32_t i = 0; i <= clean->split_count; i++) {
+        struct clean_output *out = clean_output_at(clean, i);
+        if (out->file != NULL) io_disk_close(io, out->file);
+        index_unload(mem, &out->offsets);
+        index_unload(mem, &out->times);
+        index_unload(mem, &out->txns);
+        sink_free(&out->buffer);
+        log_segment_free(clean->log->logs->mem, out->added);
+        *out = (struct clean_output){.base = out->base};
+    }
 }
 
 int64_t clean_undo_run(struct io *io, void *argument)
 {
     struct clean *clean = argument;
     if (clean->file != NULL) clean_close_source(clean, io);
-    for (size_t k = 0; k < ARRAY_SIZE(clean_suffixes); k++) {
-        struct disk_path path = clean_file_path(clean, clean_group_base(clean), k, ".cleaned");
-        int error = disk_unlink_if_there(io, path.text);
-        if (error < 0) return error;
+    for (uint32_t i = 0; i <= clean->split_count; i++) {
+        int64_t base = i == 0 ? clean_group_base(clean) : clean_output_at(clean, i)->base;
+        for (size_t k = 0; k < ARRAY_SIZE(clean_suffixes); k++) {
+            int error = disk_unlink_if_there(io, clean_file_path(clean, base, k, ".cleaned").text);
+            if (error < 0) return error;
+        }
     }
     return 0;
 }

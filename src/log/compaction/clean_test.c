@@ -312,6 +312,35 @@ static void aborted_transactions_go(void **state)
     assert_string_equal(contents(rig, log, FIRST), "[3-3 c h 3][4-4 4][5-5 5][6-6 6]");
 }
 
+/* KAFKA-20036. */
+static void an_output_that_grows_too_large_is_split(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    rig->logs->cleaner->split_bytes = 100;
+    put(rig, log, 70, false);
+    put(rig, log, 71, true);
+    put(rig, log, 72, true);
+    rig_append(rig, log, &(struct rig_batch){.count = 3, .producer_id = 4, .transactional = true});
+    rig_marker(rig, log, 4, 0, false);
+    put(rig, log, 70, false);
+    put(rig, log, 73, false);
+    roll(rig, log);
+    clean(rig);
+    for (int restarts = 0; restarts < 2; restarts++) {
+        assert_string_equal(contents(rig, log, FIRST), "[1-1 h 1][2-2 h 2]");
+        assert_string_equal(contents(rig, log, "00000000000000000003.log"), "[3-5][6-6 c 6]");
+        assert_string_equal(contents(rig, log, "00000000000000000007.log"), "[7-7 7][8-8 8]");
+        assert_int_equal(rig_file_size(rig, "00000000000000000000.txnindex"), -1);
+        assert_int_equal(rig_file_size(rig, "00000000000000000003.txnindex"), 34);
+        assert_int_equal(log->segment_count, 4);
+        assert_int_equal(rig_read_all(rig, log, 0), 5);
+        rig_crash(rig);
+        rig_start(rig);
+        log = rig_log(rig);
+    }
+}
+
 /* Case 91: behind its horizon the marker goes too. */
 static void markers_go_behind_their_horizon(void **state)
 {
@@ -666,6 +695,7 @@ int main(void)
         CLEAN_TEST(an_uncommitted_batch_is_not_a_producers_last),
         CLEAN_TEST(producers_are_copied_in_slices),
         CLEAN_TEST(aborted_transactions_go),
+        CLEAN_TEST(an_output_that_grows_too_large_is_split),
         CLEAN_TEST(markers_go_behind_their_horizon),
         CLEAN_TEST(abort_marker_in_the_active_segment),
         CLEAN_TEST(commit_after_an_abort_that_was_cleaned),

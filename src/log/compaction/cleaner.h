@@ -21,6 +21,7 @@ struct log_cleaner {
     struct budget_account memory; /* The offset map of `pass`. */
     uint32_t threads;             /* Passes that the node runs at a time. */
     bool queued;                  /* `best` waits for that memory. */
+    uint32_t split_bytes;         /* CLEAN_SPLIT_BYTES, except in tests. */
 
     uint64_t rate;    /* Bytes per second of the node; 0: no limit. */
     int64_t slice_ms; /* Monotonic: when the last slice began. */

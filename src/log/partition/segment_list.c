@@ -23,18 +23,23 @@ uint32_t log_segment_floor(const struct log *log, int64_t offset)
     return low == 0 ? UINT32_MAX : low - 1;
 }
 
+bool segment_list_reserve(struct mem *mem, struct log *log, uint32_t count)
+{
+    if (log->segment_count + count <= log->segment_capacity) return true;
+    uint32_t capacity = MAX(log->segment_count + count, log->segment_capacity * 2);
+    struct segment **segments = mem_get(mem, capacity * sizeof(segments[0]));
+    if (segments == NULL) return false;
+    if (log->segment_count > 0)
+        memcpy(segments, log->segments, log->segment_count * sizeof(segments[0]));
+    mem_put(mem, log->segments, log->segment_capacity * sizeof(segments[0]));
+    log->segments = segments;
+    log->segment_capacity = capacity;
+    return true;
+}
+
 bool segment_insert(struct mem *mem, struct log *log, uint32_t at, struct segment *segment)
 {
-    if (log->segment_count == log->segment_capacity) {
-        uint32_t capacity = log->segment_capacity == 0 ? 1 : log->segment_capacity * 2;
-        struct segment **segments = mem_get(mem, capacity * sizeof(segments[0]));
-        if (segments == NULL) return false;
-        if (log->segment_count > 0)
-            memcpy(segments, log->segments, log->segment_count * sizeof(segments[0]));
-        mem_put(mem, log->segments, log->segment_capacity * sizeof(segments[0]));
-        log->segments = segments;
-        log->segment_capacity = capacity;
-    }
+    if (!segment_list_reserve(mem, log, 1)) return false;
     assert(at == 0 || log->segments[at - 1]->base < segment->base);
     assert(at == log->segment_count || segment->base < log->segments[at]->base);
     for (uint32_t i = log->segment_count++; i > at; i--)

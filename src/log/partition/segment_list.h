@@ -26,6 +26,9 @@ static inline uint32_t log_hint_count(const struct log *log)
 /* The index of the last segment whose base is at most `offset`; UINT32_MAX: none. O(log n). */
 uint32_t log_segment_floor(const struct log *log, int64_t offset);
 
+/* Make room in the list for `count` more segments. False: no memory. */
+MUST_USE bool segment_list_reserve(struct mem *mem, struct log *log, uint32_t count);
+
 /* Add a segment at the end; the log then owns it. False: no memory. */
 MUST_USE bool segment_push(struct mem *mem, struct log *log, struct segment *segment);
 

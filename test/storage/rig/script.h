@@ -2,6 +2,7 @@
  * beside them, and the judge. Shared by the crash and the fault tests. */
 #pragma once
 
+#include "log/compaction/cleaner.h"
 #include "log/log_damage.h"
 #include "test/storage/rig/simulated.h"
 
@@ -412,6 +413,12 @@ static inline void script_compact(struct crash_run *run)
         settle(run);
     }
     stop(run);
+}
+
+static inline void script_split(struct crash_run *run)
+{
+    run->rig->logs->cleaner->split_bytes = 400;
+    script_compact(run);
 }
 
 static inline void retain_under(struct crash_run *run, int64_t retention_bytes, int64_t ms)
