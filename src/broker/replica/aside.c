@@ -45,9 +45,9 @@ static bool decide(struct replica *replica,
         .acks_wait = !node->options.ack_replicated,
         .aside = aside,
         .has_leader = state->leader != IMAGE_NO_LEADER,
-        .carries_markers =
-            topic_is_internal(log_topic(replica->log)) ||
-            (state->leader != node->options.node_id && state->counts[IMAGE_REPLICAS] > min_insync),
+        .carries_markers = topic_is_internal(log_topic(replica->log)) ||
+                           (state->leader != node->options.node_id && !replica->lacks_room &&
+                            state->counts[IMAGE_REPLICAS] > min_insync),
         .min_insync = (uint32_t)MAX(min_insync, 1),
     };
     for (uint32_t i = 0; i < isr.count; i++) {

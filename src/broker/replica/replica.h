@@ -88,6 +88,7 @@ struct replica {
     int log_error;             /* If `log` is NULL: a result of logs_replica(). */
     enum disk_condition aside; /* Why it has stepped aside (aside.c). */
     bool fetch_paused;         /* It is aside, and its leader would not keep it out of the ISR. */
+    bool lacks_room;           /* A full disk has refused the records that it fetched last. */
     bool current;              /* `state` has the image's latest change. */
     bool replicated;           /* The partition has other replicas. */
     bool had_files;            /* Its partition directory existed when the replica was created. */
