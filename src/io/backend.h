@@ -75,6 +75,7 @@ struct io_backend {
     int (*space)(struct io *io, const char *path, struct io_space *out);
     /* NULL: they are unlimited. Otherwise it leaves `out` as it is if it cannot tell. */
     void (*inodes)(const char *path, struct io_inodes *out);
+    bool (*lacks_blocks)(const char *path); /* NULL: that is never known. */
     enum io_filesystem (*filesystem)(struct io *io, const char *path);
     bool (*watches)(struct io *io, struct io_file *witness, const struct io_file *file);
     int (*sync_closed)(struct io *io, struct io_file *witness, const char *paths);

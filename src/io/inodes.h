@@ -1,4 +1,4 @@
-/* inodes.h - how many more files a file system can hold. */
+/* inodes.h - how many more files a file system can hold, and whether a file holds blocks. */
 #pragma once
 
 #include "io/io.h"
@@ -11,3 +11,6 @@ struct io_inodes {
 
 /* Of the file system that `path` lies on. Costs as much as io_disk_stat(). */
 struct io_inodes io_disk_inodes(struct io *io, const char *path);
+
+/* Whether the file is known to have no blocks, not even beyond its end. */
+bool io_disk_lacks_blocks(struct io *io, const char *path);

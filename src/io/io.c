@@ -393,6 +393,11 @@ int io_disk_truncate(struct io *io, struct io_file *file, uint64_t size)
     return (int)counted(io, io->backend->truncate(io, file, size));
 }
 
+bool io_disk_lacks_blocks(struct io *io, const char *path)
+{
+    return io->backend->lacks_blocks != NULL && io->backend->lacks_blocks(path);
+}
+
 struct io_inodes io_disk_inodes(struct io *io, const char *path)
 {
     struct io_inodes inodes = {UINT64_MAX, UINT64_MAX};

@@ -569,6 +569,7 @@ const struct io_backend posix_backend = {
     .rmdir = posix_rmdir,
     .space = posix_space,
     .inodes = posix_inodes,
+    .lacks_blocks = posix_lacks_blocks,
     .filesystem = posix_filesystem,
     .watches = posix_watches,
     .sync_closed = posix_sync_closed,

@@ -338,6 +338,12 @@ int posix_space(struct io *io, const char *path, struct io_space *out)
     return 0;
 }
 
+bool posix_lacks_blocks(const char *path)
+{
+    struct stat s;
+    return PLATFORM_RETRY(stat(path, &s)) == 0 && s.st_blocks == 0;
+}
+
 /* A file system that allocates inodes on demand reports a total of 0. */
 void posix_inodes(const char *path, struct io_inodes *out)
 {

@@ -209,6 +209,7 @@ int posix_end_direct(struct io_file *file); /* Use the page cache again. 0 or -e
 int posix_has_name(struct io *io, struct io_file *file, const char *path);
 int posix_truncate(struct io *io, struct io_file *file, uint64_t size);
 void posix_inodes(const char *path, struct io_inodes *out);
+bool posix_lacks_blocks(const char *path);
 uint32_t posix_shrink_unit_bytes(struct io *io);
 bool posix_is_private(struct io *io, struct io_file *file);
 void posix_set_modified(struct io_file *file, int64_t wall_ms);

@@ -291,6 +291,9 @@ void reserve_open(struct reserve *reserve, struct io *io, const struct reserve_o
     /* The startup lists the directory again, and reports an error. */
     (void)io_disk_list(io, reserve->directory, adopt_file, &listing);
     reserve->filled_count = reserve->existing_count;
+    while (reserve->filled_count > 0 &&
+           io_disk_lacks_blocks(io, path_of(reserve, reserve->filled_count - 1).text))
+        reserve->filled_count--;
     reserve->ignores_inodes = misreports_inodes(reserve, io);
 
     uint64_t inodes =
