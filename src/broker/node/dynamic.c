@@ -129,6 +129,17 @@ static const char *judge_cordons(const struct node *node, struct view value)
     return NULL;
 }
 
+bool dynamic_check_cordons(const struct node *node)
+{
+    struct view value =
+        node->options.setting(node->options.setting_context, VIEW("cordoned.log.dirs"));
+    const char *why = node->options.controller_only ? NULL : judge_cordons(node, value);
+    if (why != NULL)
+        say(node->say, SAY_ERROR, SAY_IN_CONFIG,
+            "cordoned.log.dirs: %s; correct or remove this setting", why);
+    return why == NULL;
+}
+
 static const char *judge_value(const struct node *node, struct view name, struct view value)
 {
     struct view plain = cluster_config_plain(name);

@@ -21,6 +21,10 @@ struct view dynamic_judge_all(void *context,
                               const struct cluster_override *overrides,
                               uint32_t count);
 
+/* At a start. False, after an error in the log: the static cordoned.log.dirs names a directory that
+ * the node lacks. */
+MUST_USE bool dynamic_check_cordons(const struct node *node);
+
 /* Why part of this max.connections.per.ip.overrides value has no effect (constant), or NULL. */
 const char *dynamic_host_limits_warning(struct view value);
 

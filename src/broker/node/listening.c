@@ -416,7 +416,7 @@ int listening_open(struct node *first)
     given->loopback = first->options.loopback;
     memcpy(given->listeners, first->options.listeners, sizeof(given->listeners));
     bool back = take_back(first);
-    if (!listener_security_check_acls(first)) return -EINVAL;
+    if (!listener_security_check_acls(first) || !dynamic_check_cordons(first)) return -EINVAL;
     if (!listener_security_check_dynamic(first) || listener_tls_start(first) != 0) return -EINVAL;
     revocation_follow_listeners(first);
     for (uint32_t i = 0; i < first->options.listener_count; i++) {
