@@ -25,8 +25,8 @@ struct unaccepted_loss {
 /* The open log has no other replica: remember what loading has found to be lost. */
 void log_unaccepted_record(struct log *log);
 
-/* The only replica was offline, and its loss of the offsets below this one has been accepted. The
- * log need not be open. Without memory, nothing happens. */
+/* The partition was offline, and the loss of the offsets below this one has been accepted. The log
+ * need not be open. Without memory, nothing happens. */
 void log_unaccepted_skip_to(struct log *log, int64_t offset);
 
 /* The log copies a leader that has such a loss. Without memory, nothing happens. */

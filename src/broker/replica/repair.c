@@ -225,7 +225,7 @@ static int16_t accept_loss(struct replica **replica, const struct replica_copy *
     if (copy->condition == COPY_SET_ASIDE) result = logs_put_back(node->logs, &name);
     if (copy->condition == COPY_DAMAGED) result = log_accept_damage((*replica)->log);
     if (result != LOG_OK) return error_of(result);
-    int64_t next_offset = (*replica)->replicated ? copy->end : MAX(copy->end, copy->known_end);
+    int64_t next_offset = MAX(copy->end, copy->known_end);
     if (copy->condition != COPY_SET_ASIDE)
         say(node->say, SAY_WARN, SAY_IN_BROKER,
             "partition %.*s-%d: a loss of records was accepted, so this replica may lead with the "
