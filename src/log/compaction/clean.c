@@ -264,6 +264,8 @@ static void clean_take_group(struct clean *clean)
             logs->retry = true; /* The next start removes the files. */
         struct log_file *file = segment->file;
         segment->swapping = false;
+        if (clean->split_count > 0) /* An output may take the base of any source. */
+            kept->compactions = MAX(kept->compactions, segment->compactions);
         if (i > from)
             log_segment_free(logs->mem, segment);
         else
@@ -278,6 +280,7 @@ static void clean_take_group(struct clean *clean)
         struct clean_output *out = clean_output_at(clean, i);
         if (i > 0) {
             out->added->has_file = true;
+            out->added->compactions = kept->compactions;
             out->added->created_wall_ms = kept->created_wall_ms;
             kept = out->added;
             out->added = NULL;

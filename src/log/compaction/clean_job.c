@@ -376,8 +376,11 @@ static int clean_replace(struct clean_walk *walk)
                                      clean_file_path(clean, base, k, ""));
             if (error < 0) return error;
         }
+        /* Recovery would remove a renamed output that lies between two .swap files. */
+        int error = io_disk_sync_dir(walk->io, log_dir_path(clean->log).text);
+        if (error < 0) return error;
     }
-    return io_disk_sync_dir(walk->io, log_dir_path(clean->log).text);
+    return 0;
 }
 
 static int clean_slice_swap(struct clean *clean, struct io *io)
