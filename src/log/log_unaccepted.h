@@ -29,6 +29,9 @@ void log_unaccepted_record(struct log *log);
  * need not be open. Without memory, nothing happens. */
 void log_unaccepted_skip_to(struct log *log, int64_t offset);
 
+/* Once a log with other replicas is open: store the offset that it was given while it was not. */
+void log_unaccepted_store_skip(struct log *log);
+
 /* The log copies a leader that has such a loss. Without memory, nothing happens. */
 void log_unaccepted_inherit(struct log *log);
 

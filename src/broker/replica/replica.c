@@ -253,6 +253,7 @@ static int replica_take(struct replica *replica, bool *moved)
     int result = log_open(replica->log);
     if (replica->status == REPLICA_OPENING) {
         if (result == LOG_OK && replica->replicated) result = replica_require_complete(replica);
+        if (result == LOG_OK && replica->replicated) log_unaccepted_store_skip(replica->log);
         if (result == LOG_OK && !replica->replicated) {
             log_report_missing_head(replica->log);
             log_unaccepted_record(replica->log);

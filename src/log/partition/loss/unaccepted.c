@@ -201,6 +201,13 @@ void log_unaccepted_skip_to(struct log *log, int64_t offset)
     if (needs_next_offset(log)) store(log);
 }
 
+void log_unaccepted_store_skip(struct log *log)
+{
+    if (!needs_next_offset(log)) return;
+    log->modified = true;
+    store(log);
+}
+
 void log_unaccepted_record_directory(struct log *log)
 {
     assert(!log->has_dir);
