@@ -236,6 +236,7 @@ bool follower_start(struct fetcher *fetcher, struct replica *replica)
     replica_wait_on(replica, &follower->wait);
     replica->follower = follower;
     replica->acked_end = 0;
+    replica->lacks_room = false;
     follower_resume(follower);
     return true;
 }
@@ -721,7 +722,7 @@ static bool append(struct follower *follower, struct view records, struct buf *b
         verify_has_gap(follower->fetch_offset, records))
         replica->repair.fetched_gap = true;
     int result = log_append(replica->log, &in, &appended);
-    replica->lacks_room = result == LOG_E_FULL;
+    if (result == LOG_OK || result == LOG_E_FULL) replica->lacks_room = result == LOG_E_FULL;
     throttle_record(replica, THROTTLE_FOLLOWER, records.size, is_in_sync(follower));
     follower->fetcher->all->fetched_bytes += records.size;
     list_remove(&follower->member);
