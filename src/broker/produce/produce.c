@@ -4,6 +4,8 @@
  * producer does not wait before it disconnects. */
 #include "broker/produce/produce_internal.h"
 
+#include "core/disk/step_aside.h"
+
 #define FULL_DISK_PATIENCE_MS 5000
 
 /* Slice units (net/slice.h) of a part, including its write at the end of the iteration. */
@@ -114,13 +116,24 @@ static void produce_abort(struct produce *produce)
 }
 
 /* Followers with full disks step aside only for a leader whose disk has space. So a full leader
- * cannot expect them to fetch what it has stored. */
+ * cannot expect them to fetch what it has stored, and neither can one that they have left with
+ * fewer than min.insync.replicas. */
+static bool awaits_full_followers(struct replica *replica)
+{
+    if (logs_dir_full(replica->node->logs, log_directory(replica->log))) return true;
+    const struct image_partition *state = replica_metadata(replica);
+    if (state == NULL || state->counts[IMAGE_ISR] >= replica_min_insync(replica)) return false;
+    for (uint32_t i = 0; i < state->counts[IMAGE_REPLICAS]; i++)
+        if (step_aside_condition(image_directory(state, i)) == DISK_FULL) return true;
+    return false;
+}
+
 static bool produce_waits_on_full_disk(const struct produce *produce)
 {
     for (uint32_t i = 0; i < produce->started; i++) {
         const struct produce_part *part = &produce->parts[i];
         if (part->state == PRODUCE_WAITING && part->stored && part->wait.replica != NULL &&
-            logs_dir_full(produce->node->logs, log_directory(part->wait.replica->log)))
+            awaits_full_followers(part->wait.replica))
             return true;
     }
     return false;

@@ -15,7 +15,7 @@ from dohle import DEADLINE_SECONDS, DOHLE, segment_bytes
 from nodes import Cluster, wait_for
 from replicas import STEADY, Partition, bound, produced, records
 
-NOT_ENOUGH_REPLICAS, NOT_ENOUGH_REPLICAS_AFTER_APPEND, KAFKA_STORAGE_ERROR = 19, 20, 56
+NOT_ENOUGH_REPLICAS, KAFKA_STORAGE_ERROR = 19, 56
 STOPPED = (0, 143)  # The exit statuses of Dohle and of Kafka.
 # Only stepping aside changes an ISR. The memory limit keeps the reserved disk space small.
 SETTINGS = {**STEADY, **FAST_DETECTION, "broker.heartbeat.interval.ms": 500, "dohle.http.trusted": "true",
@@ -305,10 +305,11 @@ def producers_do_not_wait_for_followers_without_room(rig):
     partition = rig.partition([3, 1, 2])
     for disk in (rig.bad, rig.disks[rig.cluster[2]]):
         disk.take(math.inf)
-    while (error := partition.try_produce(3, records(bytes(900000)))["ErrorCode"]) == 0:
+    request = {**partition.produce_request(records(bytes(900000))), "TimeoutMs": 3600000}  # So the broker has to end it.
+    while produced(rig.cluster[3].request("Produce", 11, request))["ErrorCode"] == 0:
         pass
-    assert error in (NOT_ENOUGH_REPLICAS, NOT_ENOUGH_REPLICAS_AFTER_APPEND), error
     partition.wait_state(3, 3, {3})
+    assert partition.try_produce(3, records(b"refused"))["ErrorCode"] == NOT_ENOUGH_REPLICAS
 
 
 def restart_while_aside(rig, kind):
