@@ -208,6 +208,7 @@ struct backup_state {
     BACKUP_LIST(struct backup_acl) acls;
     BACKUP_LIST(struct backup_quota) quotas;
     backup_pairs selection;     /* The options of the run, such as "topic", and their values. */
+    backup_pairs omitted;       /* Reasons, each with a topic or pattern; see backup/omissions.h. */
     backup_departures departed; /* In order. */
     int64_t departed_since; /* The list has each `last_point` from here on. 0: there is no list. */
     /* What its authorizer does with a topic that no ACL covers. Neither: unknown, or it has none.

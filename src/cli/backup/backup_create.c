@@ -76,7 +76,6 @@ static void print_point(struct cli *cli, struct backup *backup)
 static bool add_point(struct cli *cli, struct backup *backup)
 {
     bool added = backup_add_point(backup, cli_has(cli, "full") ? BACKUP_FULL : BACKUP_INCREMENTAL);
-    if (added) backup_warn_about_topics(backup);
     if (added) print_point(cli, backup);
     if (added && cli_flush(cli) == CLI_OK) backup_warn_if_no_topic(backup);
     return added;
@@ -157,7 +156,8 @@ const struct cli_command command_backup_create = {
     .about =
         "Adds a restore point with the cluster's records, topic configs, schemas, group offsets, "
         "ACLs and quotas. ARCHIVE is a directory or s3://BUCKET/PREFIX. Each run copies the "
-        "new records, and never changes or deletes an object. See docs/backup.md.",
+        "new records, and never changes or deletes an object. If it cannot copy a selected topic, "
+        "it saves the rest and exits with 1. See docs/backup.md.",
     .options = options,
     .words_min = 1,
     .words_max = 1,

@@ -6,6 +6,7 @@
 #include "cli/client/progress.h"
 #include "copy/archive/expiry.h"
 #include "copy/archive/scan.h"
+#include "copy/backup/omissions.h"
 #include "copy/selection.h"
 #include "text/json_writer.h"
 #include "text/table.h"
@@ -204,10 +205,13 @@ static int check_names(struct cli *cli, struct archive *archive)
 }
 
 /* A backup keeps the earlier copy of a selected topic that is read-only. */
-static int check_topic_ages(struct cli *cli, const struct backup_state *state, int64_t oldest_ms)
+static int check_topics(struct cli *cli,
+                        struct archive *archive,
+                        const struct backup_state *state,
+                        int64_t oldest_ms)
 {
     char time[BACKUP_TIME_BYTES];
-    int code = CLI_OK;
+    int code = omissions_check(archive->job, state) ? CLI_OK : CLI_FAILED;
     backup_foreach (topic, state->topics)
         if (topic->kept_ms > 0 && topic->kept_ms < oldest_ms &&
             selection_covers(&state->selection, topic->name))
@@ -233,7 +237,7 @@ static int check_content(struct cli *cli,
         (void)snprintf(oldest_data, sizeof(oldest_data), "%.*s", VIEW_ARG(manifest.oldest_data));
         result = expiry_check(archive, &state, point->sequence, oldest_data);
     }
-    if (result == ARCHIVE_OK) return check_topic_ages(cli, &state, oldest_ms);
+    if (result == ARCHIVE_OK) return check_topics(cli, archive, &state, oldest_ms);
     if (result == ARCHIVE_FAILED) return CLI_FAILED;
     (void)cli_fail(
         cli, CLI_FAILED,
@@ -293,7 +297,7 @@ static const struct cli_option options[] = {
     CLI_OPTION("max-age",
                0,
                "SECONDS",
-               "Fail if the latest point is older, or its objects have expired."),
+               "Fail if the latest point is older, lacks a selected topic, or needs expired objects."),
     ARCHIVE_OPTIONS,
     CLI_FLAG("json", 'j', "Print a line of JSON for each row."),
     CLI_OPTIONS_END,

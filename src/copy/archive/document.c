@@ -141,6 +141,7 @@ static const struct member state_members[] = {
     LIST("quotas", state, quotas, quota),
     OPTIONAL("hidesQuotas", state, hides_quotas, BOOLEAN),
     LIST("selection", state, selection, pair),
+    LIST("omitted", state, omitted, pair),
     LIST("departed", state, departed, departed),
     OPTIONAL("deniesByDefault", state, denies_by_default, BOOLEAN),
     OPTIONAL("allowsByDefault", state, allows_by_default, BOOLEAN),

@@ -6,6 +6,7 @@
 #include "copy/backup/backup.h"
 
 #include "copy/archive/expiry.h"
+#include "copy/backup/omissions.h"
 #include "copy/backup/renewal.h"
 #include "copy/backup/review.h"
 #include "copy/backup/survey.h"
@@ -13,12 +14,11 @@
 #include "copy/cluster/cluster_source.h"
 #include "copy/cluster/default_access.h"
 #include "copy/cluster/freshness.h"
-#include "copy/cluster/hidden_topics.h"
 #include "copy/selection.h"
 #include "copy/transactions.h"
 #include "core/restore.h"
 
-#define HIDDEN_TOPICS_POINTS 60 /* Between two searches for them. */
+#define WARNING_POINTS 60 /* Between two warnings about a run without topics. */
 
 static bool is_damaged(const struct backup_topic *topic)
 {
@@ -200,6 +200,8 @@ static enum copy_result reach_point(void *context)
     if (result == COPY_OK && !brokers->job->options.allow_stale)
         result = freshness_confirm(brokers, "back up what is there with --allow-stale");
     if (result == COPY_OK) result = capture_access(backup);
+    if (result == COPY_OK)
+        result = omissions_find(brokers, &backup->coverage, &backup->to, &backup->hidden);
     if (result == COPY_OK) result = capture_quotas(brokers, &backup->arena, &backup->state);
     if (result == COPY_OK) result = capture_groups(brokers, &backup->arena, &backup->state);
     if (result == COPY_OK) result = copy_records(backup);
@@ -260,22 +262,11 @@ bool backup_add_point(struct backup *backup, enum backup_kind kind)
 void backup_warn_if_no_topic(struct backup *backup)
 {
     bool had_topics = backup->coverage.point.topics.count > backup->coverage.kept.topics.count;
-    bool is_due = backup->point_count % HIDDEN_TOPICS_POINTS == 1;
+    bool is_due = backup->point_count % WARNING_POINTS == 1;
     if (backup->state.topics.count == 0 && (is_due || had_topics))
         copy_warn(
             backup->archive->job,
             "this run copied no topic; check the cluster's address, the selection and this user's permissions with `dohle topic list`");
-}
-
-void backup_warn_about_topics(struct backup *backup)
-{
-    bool is_due = backup->point_count % HIDDEN_TOPICS_POINTS == 1;
-    backup_foreach (topic, backup->coverage.read_only.topics)
-        if (is_due && backup_find_topic(&backup->coverage.kept, topic->name) == NULL)
-            copy_warn(backup->archive->job,
-                      "topic \"%.*s\" is left out, because it is being restored or mirrored",
-                      VIEW_ARG(topic->name));
-    if (is_due) (void)hidden_find(&backup->brokers, HIDDEN_FROM_BACKUP, &backup->hidden);
 }
 
 static enum readiness_standing standing_of(bool is_chosen, bool is_hidden)
@@ -330,7 +321,7 @@ bool backup_check_point(const struct backup *backup)
         copy_hint(
             job,
             "finish `dohle restore`, or back up the mirror's source to its own archive and give --exclude-topic TOPIC here");
-    return damaged == JOB_OK && outdated == JOB_OK;
+    return omissions_check(job, &backup->state) && damaged == JOB_OK && outdated == JOB_OK;
 }
 
 int backup_open(struct archive *archive, struct backup *out)

@@ -39,12 +39,9 @@ MUST_USE bool backup_add_point(struct backup *backup, enum backup_kind kind);
 /* Warns if the new point has no topic. */
 void backup_warn_if_no_topic(struct backup *backup);
 
-/* Warns about the topics that the new point leaves out, or that the user may not read. */
-void backup_warn_about_topics(struct backup *backup);
-
-/* After that: how the new point compares with its source. */
+/* How the new point compares with its source. */
 struct readiness_comparison backup_compare(const struct backup *backup);
 
-/* False: the new point has a damaged copy of a topic, or an outdated copy of a selected one. That
- * was reported. */
+/* False: the new point lacks something that is selected, or has a damaged copy of a topic or an
+ * outdated copy of a selected one. That was reported. */
 MUST_USE bool backup_check_point(const struct backup *backup);

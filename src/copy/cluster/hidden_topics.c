@@ -57,11 +57,6 @@ struct search {
     struct hidden *found;
 };
 
-static const char *copy_name(const struct search *search)
-{
-    return search->copy == HIDDEN_FROM_BACKUP ? "backup" : "mirror";
-}
-
 /* Any broker checks the permission, before it notices that it is not the coordinator. So no error
  * is a reason to ask again. */
 static int16_t no_error(const void *response)
@@ -84,11 +79,12 @@ static enum copy_result probe_groups(const struct search *search, const char *pa
     if (response == NULL || response->groups.count != 1) return COPY_RETRY;
     if (response->groups.items->error_code != KAFKA_GROUP_AUTHORIZATION_FAILED) return COPY_OK;
     search->found->groups = true;
+    *BACKUP_ADD(&brokers->talk.arena, search->found->group_patterns) = view_of_string(pattern);
     if (search->copy != HIDDEN_WITHOUT_WARNINGS)
         copy_warn(
             brokers->job,
-            "this user lacks the permission to describe all groups that match \"%s\", so the %s may lack their offsets; change its ACLs, name the groups with --group, or use --skip groups",
-            pattern, copy_name(search));
+            "this user lacks the permission to describe all groups that match \"%s\", so the mirror may lack their offsets; change its ACLs, name the groups with --group, or use --skip groups",
+            pattern);
     return COPY_OK;
 }
 
@@ -100,11 +96,12 @@ static enum copy_result probe_topics(const struct search *search, const char *pa
     enum copy_result result = capture_keep_hidden(brokers, &unlisted);
     if (result != COPY_OK || unlisted.topics.count == 0) return result;
     search->found->topics = true;
+    *BACKUP_ADD(&brokers->talk.arena, search->found->topic_patterns) = view_of_string(pattern);
     if (search->copy != HIDDEN_WITHOUT_WARNINGS)
         copy_warn(
             brokers->job,
-            "this user lacks the permission to describe all topics that match \"%s\", so the %s may leave some out; change its ACLs, or name the topics with --topic",
-            pattern, copy_name(search));
+            "this user lacks the permission to describe all topics that match \"%s\", so the mirror may leave some out; change its ACLs, or name the topics with --topic",
+            pattern);
     return COPY_OK;
 }
 
@@ -124,9 +121,8 @@ static void name_topics(const struct search *search, const struct backup_state *
     for (uint32_t i = 0; i < MIN(hidden->topics.count, HIDDEN_NAMED); i++)
         copy_warn(
             job,
-            "topic \"%.*s\" is not %s, because this user lacks the permission to read it; change its ACLs, or use --exclude-topic",
-            VIEW_ARG(hidden->topics.items[i].name),
-            search->copy == HIDDEN_FROM_BACKUP ? "backed up" : "mirrored");
+            "topic \"%.*s\" is not mirrored, because this user lacks the permission to read it; change its ACLs, or use --exclude-topic",
+            VIEW_ARG(hidden->topics.items[i].name));
     if (hidden->topics.count > HIDDEN_NAMED)
         copy_warn(job, "the same holds for %u more topics", hidden->topics.count - HIDDEN_NAMED);
 }
@@ -144,6 +140,8 @@ enum copy_result hidden_find(struct brokers *brokers, enum hidden_from copy, str
     if (result == COPY_OK) result = capture_keep_hidden(brokers, &unlisted);
     if (result != COPY_OK) return result;
     out->topics = unlisted.topics.count > 0;
+    backup_foreach (topic, unlisted.topics)
+        *BACKUP_ADD(&brokers->talk.arena, out->topic_names) = topic->name;
     if (copy != HIDDEN_WITHOUT_WARNINGS) name_topics(&search, &unlisted);
     return COPY_OK;
 }

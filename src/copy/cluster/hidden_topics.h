@@ -4,12 +4,14 @@
 
 #include "copy/cluster/brokers.h"
 
-/* Which copy the warnings speak of. */
-enum hidden_from { HIDDEN_FROM_BACKUP, HIDDEN_FROM_MIRROR, HIDDEN_WITHOUT_WARNINGS };
+enum hidden_from { HIDDEN_FROM_MIRROR, HIDDEN_WITHOUT_WARNINGS };
 
 /* What the source hides, or may hide. */
 struct hidden {
     bool topics, groups;
+    /* The topics that are known to be hidden, and the selections that may cover more. These last
+     * for the step. */
+    BACKUP_LIST(struct view) topic_names, topic_patterns, group_patterns;
 };
 
 /* Warns about both. After COPY_RETRY, `out` has what was found until then. */

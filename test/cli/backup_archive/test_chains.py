@@ -159,7 +159,7 @@ def test_an_old_copy_of_a_table_shrinks_although_the_source_hides_its_size(archi
         compact(node, "table", last)
         for is_renewed in (True, False):
             output = dohle("backup", "create", archive, "-b", f"127.0.0.1:{node.sasl_ports[0]}", "-Xsecurity.protocol=SASL_PLAINTEXT", "-Xsasl.mechanism=PLAIN",
-                           "-Xsasl.username=bob", f"-Xsasl.password={PASSWORD}", "--skip", "acls", "--skip", "quotas")
+                           "-Xsasl.username=bob", f"-Xsasl.password={PASSWORD}", "--skip", "acls", "--skip", "quotas", "--skip", "groups")
             assert ("whole copies" in output) == is_renewed
     assert prune_to_one_point(archive) < 200000
 

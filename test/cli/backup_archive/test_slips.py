@@ -2,11 +2,12 @@
 import handmade
 import pytest
 from secured import PASSWORD, Secured, acl
-from support import backup, batch, dohle, listed, objects_of, restore, write
+from support import SMALL, backup, batch, dohle, listed, mirror, objects_of, restore, running, write
 
 # isort: split
 import s3_mock
-from topic_client import create
+from dohle import Node, until
+from topic_client import create, delete
 
 
 def test_a_prune_shows_its_time_in_words(archive):
@@ -40,7 +41,18 @@ def test_a_time_beyond_the_archive_is_named(archive, target):
         assert words in restore(archive, target, "--at", at, "--dry-run")
 
 
-def test_hidden_topics_are_named(archive):
+def assert_incomplete(archive, output, problem):
+    """The output is that of the backup, and the checks of the archive repeat its error."""
+    for text in (output, dohle("backup", "list", archive, "--max-age", 3600, status=1), dohle("backup", "verify", archive, status=1)):
+        assert problem in text and "`dohle backup create`" in text, text
+
+
+def assert_complete(archive):
+    dohle("backup", "list", archive, "--max-age", 3600)
+    dohle("backup", "verify", archive)
+
+
+def test_hidden_topics_and_groups_fail_the_backup(archive, target):
     with Secured() as cluster:
         cluster.start()
         for topic in ("open", "hidden"):
@@ -48,12 +60,53 @@ def test_hidden_topics_are_named(archive):
             write(cluster.brokers[0], topic, b"v")
         cluster.grant(acl("bob", "All Topic open"), acl("carol", "All Topic open"), acl("carol", "Describe Cluster"), acl("alice", "All Topic *"))
 
-        def back_up(user, *options):
-            return dohle("backup", "create", archive, "-b", f"127.0.0.1:{cluster.brokers[0].sasl_ports[0]}", "-Xsecurity.protocol=SASL_PLAINTEXT",
-                         "-Xsasl.mechanism=PLAIN", f"-Xsasl.username={user}", f"-Xsasl.password={PASSWORD}", "--skip", "acls", "--skip", "quotas", "--skip", "groups", *options)
-        assert 'topic "hidden" is not backed up' in back_up("carol")
-        assert "may leave some out" in back_up("bob")
-        assert "permission" not in back_up("carol", "--exclude-topic", "hidden") + back_up("bob", "-t", "open") + back_up("alice")
+        def command(user, *options):
+            return ("backup", "create", archive, "-b", f"127.0.0.1:{cluster.brokers[0].sasl_ports[0]}", "-Xsecurity.protocol=SASL_PLAINTEXT",
+                    "-Xsasl.mechanism=PLAIN", f"-Xsasl.username={user}", f"-Xsasl.password={PASSWORD}", "--skip", "acls", "--skip", "quotas", *options)
+
+        for words, problem, remedy in ((("carol",), 'topic "hidden" is not backed up', ("--exclude-topic", "hidden")),
+                                       (("bob", "--skip", "groups"), 'topics that match "*" may be missing', ("--topic", "open")),
+                                       (("bob", "--topic", "open"), 'groups that match "*" may be missing', ("--skip", "groups"))):
+            output = dohle(*command(*words), status=1)
+            assert_incomplete(archive, output, problem)
+            assert remedy[0] in output
+            restore(archive, target, "--topic", "open", "--dry-run")
+            dohle(*command(*words, *remedy))
+            assert_complete(archive)
+
+        metrics = archive.with_name("metrics")
+        with running(*command("carol", "--exclude-topic", "hidden", "--follow", "--interval", 1, "--metrics-file", metrics)) as follower:
+            until(metrics.exists, "the first restore point")
+            cluster.create_topic("later", 1, 1)
+            created = listed(archive)[-1]["point"]
+            assert any('"later" is not backed up' in line for line in follower.stdout)
+            assert listed(archive)[-1]["point"] < created + 30
+            metrics.unlink()
+            assert any('"later" is not backed up' in line for line in follower.stdout) and not metrics.exists()
+        dohle(*command("alice", "--skip", "groups"))
+        assert_complete(archive)
+
+
+def test_a_mirror_topic_fails_the_backup(archive, source):
+    create(source, "mirrored")
+    with Node(SMALL) as standby:
+        create(standby, "own")
+        mirror("run", source, standby, "--once", "-t", "mirrored")
+        assert_incomplete(archive, dohle("backup", "create", archive, "-b", standby.address, status=1), 'topic "mirrored" is not backed up')
+        backup(archive, standby, "--exclude-topic", "mirrored")
+        assert_complete(archive)
+
+
+def test_a_mistyped_topic_fails_the_backup_but_a_deleted_one_does_not(archive, source):
+    for topic in ("spelled", "dropped"):
+        create(source, topic)
+    options = ("-t", "spelled", "-t", "dropped")
+    backup(archive, source, *options)
+    assert_incomplete(archive, dohle("backup", "create", archive, "-b", source.address, *options, "-t", "speled", status=1), 'topic "speled" is not backed up')
+    delete(source, "dropped")
+    for _ in range(2):
+        backup(archive, source, *options, "-t", "future-*")
+        assert_complete(archive)
 
 
 def test_a_prune_makes_room_in_a_full_store(archive, source):

@@ -118,7 +118,7 @@ def test_hidden_groups_are_not_taken_for_none(standby, tmp_path):
         source, login = login_of(cluster, "alice", tmp_path)
         skips = ("--skip", "acls", "--skip", "quotas")
         options = ("--from-config", login, *skips)
-        assert warning in backup(new_archive(), source, "-F", login, *skips)["warnings"]
+        assert 'groups that match "*" may be missing' in dohle("backup", "create", new_archive(), "-b", source.address, "-F", login, *skips, status=1)
         assert warning in mirror("run", source, standby, "--once", *options)
         assert "group offsets not-visible" in alone("status", standby, status=1)
         assert warning in mirror("promote", source, standby, "--yes", *options, status=1)

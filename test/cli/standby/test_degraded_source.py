@@ -40,5 +40,6 @@ def test_a_user_who_may_not_ask_the_controllers_is_warned(tmp_path):
     with Secured(combined=["dohle"], brokers=["dohle"]) as cluster:
         left = degrade(cluster)
         cluster.grant(acl("carol", "All Topic *"))
-        output = dohle("backup", "create", new_archive(), "-b", f"127.0.0.1:{left.sasl_ports[0]}", "-F", properties, "--skip", "acls", "--skip", "quotas")
+        output = dohle("backup", "create", new_archive(), "-b", f"127.0.0.1:{left.sasl_ports[0]}", "-F", properties, "--skip", "acls", "--skip", "quotas",
+                       "--skip", "groups")
         assert "could not check" in output and "Describe on the cluster" in output
