@@ -27,8 +27,8 @@ has_zookeeper_data() {
     [ "$(value version "$1/meta.properties" 2> /dev/null)" = 0 ] && [ ! -e "$1/__cluster_metadata-0" ]
 }
 
-# Prints NAME=VALUE for each setting that one broker cannot satisfy. A broker id proves nothing, and neither does a default. Files for
-# one broker often lower only the setting for offsets, because they use no transactions.
+# Prints NAME=VALUE for each setting that one broker cannot satisfy. A default proves nothing.
+# Files for one broker often lower only the setting for offsets, because they use no transactions.
 settings_for_several_brokers() {
     names='offsets.topic.replication.factor default.replication.factor min.insync.replicas'
     [ "$(given 'offsets\.topic\.replication\.factor')" = 1 ] || names="$names transaction.state.log.replication.factor transaction.state.log.min.isr"
@@ -36,6 +36,21 @@ settings_for_several_brokers() {
         count=$(given "$name")
         if [ "$count" -gt 1 ] 2> /dev/null; then echo "$name=$count"; fi
     done
+}
+
+# Prints NAME=VALUE for each broker id above 1. Only one broker of a file has the id 1, so that one may start alone.
+ids_of_later_brokers() {
+    for name in broker.id node.id; do
+        number=$(given "${name%.id}\.id")
+        if [ "$number" -gt 1 ] 2> /dev/null; then echo "$name=$number"; fi
+    done
+}
+
+# Prints an advertised host such as kafka-0 or broker2. Single brokers often have the id 0 or none, so the name is the only sign for those.
+# Without ids, kafka1 is the broker that may start alone.
+numbered_host() {
+    case $1 in 0) first='' ;; '' | -*) first='/[^0-9]0*1$/d' ;; *) return 0 ;; esac
+    given 'advertised\.listeners' | tr ',' '\n' | sed -nE 's#^[^:]*://([^.:]*(kafka|broker)[^.:]*[0-9])[.:].*#\1#Ip' | sed "$first" | sed -n 1p
 }
 
 # $spell names one of these two. They print each NAME=VALUE in the form in which the user gives settings, after a blank.
@@ -51,9 +66,9 @@ as_overrides() {
 check_zookeeper_brokers() {
     [ -n "$(given 'zookeeper\.connect')" ] || return 0
     [ -z "$(given 'controller\.quorum\.voters')$(given 'controller\.quorum\.bootstrap\.servers')${KAFKA_INITIAL_CONTROLLERS:-}" ] || return 0
-    proof=$(settings_for_several_brokers)
+    proof=$(ids_of_later_brokers && settings_for_several_brokers)
     id=$(given '(node|broker)\.id') own=$(given listeners | tr -d ' ') map=$(given 'listener\.security\.protocol\.map' | tr -d ' ')
-    own=${own:-PLAINTEXT://:9092}
+    own=${own:-PLAINTEXT://:9092} host=$(numbered_host "$id")
     [ -n "$map" ] || map=$(printf '%s\n' "$own" | sed -E 's|([^,:]+)://[^,]*|\1:\1|g')
     case $id in '' | -*) id=ID ;; esac
     case ,$own in *,CONTROLLER://*) ;; *) own=$own,CONTROLLER://:PORT ;; esac
@@ -61,15 +76,17 @@ check_zookeeper_brokers() {
     cluster="its own form of these settings, with a free PORT and with all brokers as voters, and run \`docker compose up\`:"
     cluster=$cluster$("$spell" "node.id=$id" process.roles=broker,controller controller.quorum.voters=ID@HOST:PORT,ID@HOST:PORT \
         controller.listener.names=CONTROLLER "listeners=$own" "listener.security.protocol.map=$map")
-    if [ -z "$proof" ] || has_metadata_log; then
+    if [ -z "$proof$host" ] || has_metadata_log; then
         warn "ZooKeeper is not used, so this broker is a cluster of its own. For a cluster of several, give each broker a new volume and $cluster"
         return 0
     fi
+    renumbered=broker.id=1
+    [ -z "$(given 'node\.id')" ] || renumbered="$renumbered node.id=1"
     # shellcheck disable=SC2046,SC2086 # Each word is a setting.
     {
-        warn "this broker expects others, because of$("$spell" $proof). ZooKeeper is not used, so it would be a cluster of its own."
+        warn "this broker expects others, because of${proof:+$("$spell" $proof)}${host:+${proof:+ and} the number in its host name $host}. ZooKeeper is not used, so it would be a cluster of its own."
         warn "For a cluster of several, give each broker $cluster"
-        refuse "For a single broker, change these settings, and run \`docker compose up\`:$("$spell" $(printf '%s\n' "$proof" | sed 's/=.*/=1/'))"
+        refuse "For a single broker, change these settings, and run \`docker compose up\`:$("$spell" $(printf '%s\n' "$proof" | sed 's/=.*/=1/') ${host:+$renumbered})"
     }
 }
 

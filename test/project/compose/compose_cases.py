@@ -34,7 +34,8 @@ def inherited_case_of(source):
         with Project(source) as project:
             directories = project.inherit(layout)
             refused = project.start_servers([server.service for server in layout.servers])
-            commands = {project.follow(service, log) for service, log in refused.items()}
+            # The further brokers of a file for ZooKeeper first ask for the settings of a cluster.
+            commands = {project.follow(service, log) for service, log in refused.items() if "unsupported" not in project.expected or "expects others" not in log}
             print(f"{source.stem}: {f'starts after {sorted(commands)}' if commands else 'starts at once'}")
             # Bitnami's user is the only other reason to refuse.
             has_other_owner = layout.servers[0].owner == 1001 and "user:" not in source.read_text()

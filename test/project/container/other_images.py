@@ -24,9 +24,9 @@ def log_of(variables, files=None, status=0):
 
 
 def test_the_lines_that_testcontainers_awaits():
-    variables = {"KAFKA_BROKER_ID": "7", "KAFKA_ZOOKEEPER_CONNECT": "localhost:2181", "KAFKA_LISTENERS": f"PLAINTEXT://127.0.0.1:{free_port()}"}
+    variables = {"KAFKA_BROKER_ID": "0", "KAFKA_ZOOKEEPER_CONNECT": "localhost:2181", "KAFKA_LISTENERS": f"PLAINTEXT://127.0.0.1:{free_port()}"}
     with Container(variables) as container:
-        container.start().await_line("[KafkaServer id=7] started").await_line("Transitioning from RECOVERY to RUNNING").await_line()
+        container.start().await_line("[KafkaServer id=0] started").await_line("Transitioning from RECOVERY to RUNNING").await_line()
 
 
 def test_bitnamis_default_listeners_advertise_the_container():

@@ -115,8 +115,35 @@ def test_brokers_of_zookeeper_mode_form_a_cluster_as_advised():
         check_dohle("topic", "create", "orders", "--replication-factor", "3", "-b", address_of(containers[1]))
 
 
+def test_at_most_one_broker_of_a_file_starts_alone():
+    for ids, hosts, starting in (("1 2 3", "localhost " * 3, [0]), ("0 1 2", "kafka-0 kafka-1 kafka-2", [1]), ("0 1", "Broker1 Broker2", [1]),
+                                 ("1001 1002", "a b", []), ("-1 -1 -1", "kafka01.lan kafka02.lan kafka11.lan", [0]), ("- -", "kafka0 kafka1", [1]),
+                                 ("0", "kafka", [0]), ("0", "10.0.0.2", [0]), ("-", "server2", [0]), ("1", "kafka0", [0])):
+        for index, (number, host) in enumerate(zip(ids.split(), hosts.split(), strict=True)):
+            variables = {**ZOOKEEPER, "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR": "1", "KAFKA_ADVERTISED_LISTENERS": f"A://localhost:1,B://{host}:2"}
+            with Container(variables | ({} if number == "-" else {"KAFKA_BROKER_ID": number}), program="true") as container:
+                if index not in starting:
+                    container.variables |= advised(refusal(container, 2), "For a single broker")
+                refusal(container, 0)
+
+
+def test_a_single_broker_with_another_id_starts_as_advised():
+    for ids in ({"KAFKA_CFG_BROKER_ID": "2"}, {"KAFKA_BROKER_ID": "3", "KAFKA_NODE_ID": "3"},
+                {"KAFKA_NODE_ID": "0", "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://kafka0:9092"}):
+        with Container(listening(**ZOOKEEPER, **ids)) as container:
+            container.variables |= advised(refusal(container, 2), "For a single broker")
+            container.start().await_line("[KafkaServer id=1] started")
+
+
+def test_a_broker_with_another_id_that_has_run_alone_keeps_starting():
+    with Container(listening(KAFKA_BROKER_ID="2")) as container:
+        container.start().await_line().stop()
+        container.variables |= ZOOKEEPER
+        container.start().await_line("is a cluster of its own").await_line()
+
+
 def test_a_single_broker_of_zookeeper_mode_keeps_starting():
-    unused = {"KAFKA_BROKER_ID": "2", "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR": "1", "KAFKA_TRANSACTION_STATE_LOG_REPLICATION_FACTOR": "3"}
+    unused = {"KAFKA_BROKER_ID": "1", "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR": "1", "KAFKA_TRANSACTION_STATE_LOG_REPLICATION_FACTOR": "3"}
     with Container(listening(**ZOOKEEPER, **unused)) as container:
         container.start().await_line().stop()
         container.variables["KAFKA_DEFAULT_REPLICATION_FACTOR"] = "3"
