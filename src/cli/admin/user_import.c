@@ -25,6 +25,13 @@ static const users_entry *find_user(const struct describe_user_scram_credentials
     return NULL;
 }
 
+static bool has_mechanism(const users_entry *user, int8_t mechanism)
+{
+    for (int32_t i = 0; user != NULL && i < user->credential_infos.count; i++)
+        if (user->credential_infos.items[i].mechanism == mechanism) return true;
+    return false;
+}
+
 /* A bit for each mechanism that the file has for the user. */
 static uint32_t mechanisms_of(const struct users_export *export, struct view user)
 {
@@ -143,14 +150,15 @@ static int import_users(struct talk *talk, const struct users_export *export)
     for (uint32_t i = 0; i < export->count; i++) {
         const struct user_scram_credential_record *credential = &export->credentials[i];
         const users_entry *user = find_user(existing, credential->name);
-        if (user != NULL && !is_replaced(cli, credential->name)) {
+        bool replaces = user != NULL && is_replaced(cli, credential->name);
+        if (!replaces && has_mechanism(user, credential->mechanism)) {
             print_result(cli, credential, "skipped");
             skipped = true;
         } else if (!is_acceptable(cli, credential)) {
             code = CLI_FAILED;
         } else if (import_credential(talk, credential)) {
             print_result(cli, credential, "imported");
-            if (user != NULL && !delete_other_credentials(talk, export, user)) return CLI_FAILED;
+            if (replaces && !delete_other_credentials(talk, export, user)) return CLI_FAILED;
         } else {
             return CLI_FAILED;
         }
@@ -158,7 +166,7 @@ static int import_users(struct talk *talk, const struct users_export *export)
     if (skipped)
         cli_warn(
             cli,
-            "the skipped users already exist, and keep their passwords; to use the file's password for one, add --replace NAME");
+            "the skipped credentials already exist, and keep their passwords; to use only the file's password for a user, add --replace NAME");
     warn_about_others(cli, existing, export);
     if (export->quota_count > 0)
         cli_warn(
@@ -219,7 +227,7 @@ const struct cli_command command_user_import = {
     .summary = "import SCRAM users from a cluster in ZooKeeper mode",
     .arguments = "FILE [--replace NAME] [-b HOST:PORT] [--json]",
     .about =
-        "FILE has the output of `kafka-configs.sh --zookeeper HOST:2181 --describe --entity-type users`, or is - for standard input. The users keep their passwords. A user who already exists is skipped. Needs Alter on the cluster.",
+        "FILE has the output of `kafka-configs.sh --zookeeper HOST:2181 --describe --entity-type users`, or is - for standard input. The users keep their passwords. A credential is skipped if its user already has one for that mechanism. Needs Alter on the cluster.",
     .options = options,
     .words_min = 1,
     .words_max = 1,

@@ -64,18 +64,24 @@ def test_users_keep_their_passwords_through_a_restart(node):
     assert logs_in(node, odd, "q")
 
 
-def test_an_existing_user_changes_only_by_name(node):
+def test_an_existing_credential_changes_only_by_name(node):
     check_dohle("user", "set", "node", "-m", "SCRAM-SHA-512", "-b", node.address, input="ours")
     node.cluster.settle()
     text = line("node", credential("theirs"), credential("theirs", 512)) + line("new", credential("n"))
     done = run(node, text, "--json")
-    assert [(row["user"], row["done"]) for row in map(json.loads, done.stdout.splitlines())] == [("new", "imported"), ("node", "skipped"), ("node", "skipped")]
+    assert [(row["user"], row["done"]) for row in map(json.loads, done.stdout.splitlines())] == [("new", "imported"), ("node", "imported"), ("node", "skipped")]
     assert "--replace NAME" in done.stderr
     assert logs_in(node, "node", "ours", 512)
-    assert not logs_in(node, "node", "theirs")
+    assert logs_in(node, "node", "theirs") and not logs_in(node, "node", "theirs", 512)
     assert 'no user "nod"' in run(node, text, "--replace", "nod", status=2).stderr
     run(node, text, "--replace", "node")
     assert logs_in(node, "node", "theirs", 512)
+
+
+def test_a_second_import_adds_a_mechanism_and_deletes_none(node):
+    run(node, line("growing", credential("p")))
+    assert "skipped" not in run(node, line("growing", credential("p", 512))).stdout
+    assert logs_in(node, "growing", "p") and logs_in(node, "growing", "p", 512)
 
 
 def test_a_replaced_user_loses_the_password_of_another_mechanism(node):
