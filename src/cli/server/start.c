@@ -648,9 +648,6 @@ static enum cli_exit run_server(struct start *start)
     /* Only the nodes get the secured listeners, and each checks its own settings. */
     if (code == CLI_OK && start->cluster.count > 0 && start->secure != NULL)
         code = add_set(start, UNENFORCED_ALLOWED "=true");
-    if (code == CLI_OK && start->test.on && cli_has(cli, "data"))
-        say(&start->say, SAY_WARN, SAY_IN_START,
-            "--data is ignored: --test uses a temporary directory and removes it at exit; omit --test to keep the data");
     if (code == CLI_OK)
         code = start->cluster.count > 0 ? load_settings_quietly(start) : load_settings(start);
     if (code == CLI_OK && start->cluster.count > 0)

@@ -13,9 +13,11 @@
 #include "broker/fault/fault.h"
 #include "cli/testing/control.h"
 #include "cli/testing/start_suite.h"
+#include "core/config.h"
 #include "declare/declaration.h"
 #include "sys/clock.h"
 #include "sys/platform/platform.h"
+#include "text/view_text.h"
 
 /* The rest of a socket's path is for the directory's name and that of the control socket. */
 #define TMPDIR_MAX (sizeof(((struct sockaddr_un *)NULL)->sun_path) - 28)
@@ -40,9 +42,26 @@ static bool can_hold_data(const char *folder)
            folder[strcspn(folder, ",\\\r\n")] == '\0';
 }
 
+/* Whoever names a directory expects to find the data there afterwards. NULL: no option does. */
+static const char *directory_option(const struct cli *cli)
+{
+    const char *text;
+    for (int at = 0; (text = cli_next(cli, "set", &at)) != NULL;) {
+        struct view rest = view_of_string(text), name = config_trim(view_until(&rest, '='));
+        if (view_is(name, "log.dirs")) return "--set log.dirs";
+        if (view_is(name, "log.dir")) return "--set log.dir";
+    }
+    return cli_has(cli, "data") ? "--data" : NULL;
+}
+
 enum cli_exit start_test_begin(struct cli *cli, struct start_test *test)
 {
-    const char *folder = getenv("TMPDIR");
+    const char *folder = getenv("TMPDIR"), *option = directory_option(cli);
+    if (option != NULL)
+        return (enum cli_exit)cli_fail(
+            cli, CLI_USAGE,
+            "a test server removes its temporary directory at exit; remove %s, or keep the data with `dohle start --data DIR`",
+            option);
     /* Ctrl-C signals the whole process group, but the test's teardown still needs the server. */
     const char *new_session = getenv("DOHLE_NEW_SESSION");
     if (new_session != NULL && strcmp(new_session, "1") == 0) (void)setsid();

@@ -338,11 +338,17 @@ def test_suite_ends_with_its_input():
     assert gone(told)
 
 
-def test_suite_warns_that_it_ignores_data():
+def test_suite_refuses_a_data_directory():
     with tempfile.TemporaryDirectory() as data:
-        process, _ = suite("--data", data)
-        assert b"--data is ignored" in process.communicate(timeout=DEADLINE_SECONDS)[1]
-        assert (process.returncode, os.listdir(data)) == (0, [])
+        for words in (("start", "--test", "--data", data), ("start", "--test", "--nodes", "2", "--set", f"log.dirs={data}"),
+                      ("run", "--port", "0", "--set", f"log.dir={data}", "--", "true")):
+            done = subprocess.run([DOHLE, *words], stdin=subprocess.DEVNULL, capture_output=True, timeout=DEADLINE_SECONDS, check=False)
+            assert done.returncode != 0 and b"`dohle start --data DIR`" in done.stderr and os.listdir(data) == [], done
+        with subprocess.Popen([DOHLE, "start", "--data", data, "--port", "0", "--set", "dohle.http.listener="], stdout=subprocess.PIPE,
+                              stderr=subprocess.DEVNULL) as kept:
+            assert b"is ready" in kept.stdout.readline()
+            kept.terminate()
+        assert "meta.properties" in os.listdir(data)
 
 
 def test_suite_ends_with_its_parent():
