@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "cli/records/consume.h"
+#include "cli/records/decoded_hash.h"
 
 static struct view bytes_of(const void *data, size_t size)
 {
@@ -128,11 +129,15 @@ static void put_full(struct consume_printer *printer, const rd_kafka_message_t *
 static void json_field(struct json_writer *writer,
                        const char *name,
                        const char *decoded_name,
+                       const char *hash_name,
                        const struct consume_field *field)
 {
+    char hash[DECODED_HASH_BYTES];
     json_writer_bytes(writer, name, field->bytes);
     serde_write_members(writer, name, &field->decoded);
-    if (!field->json.null) JSON_PUT(writer, JSON_RAW(decoded_name, field->json));
+    if (field->json.null) return;
+    JSON_PUT(writer, JSON_RAW(decoded_name, field->json),
+             JSON_TEXT(hash_name, decoded_hash_of_json(writer->out->mem, field->json, hash)));
 }
 
 static void put_json(struct consume_printer *printer, const rd_kafka_message_t *message)
@@ -142,8 +147,8 @@ static void put_json(struct consume_printer *printer, const rd_kafka_message_t *
     JSON_PUT(&writer, JSON_OBJECT(NULL), JSON_TEXT("topic", printer->topic),
              JSON_INT("partition", message->partition), JSON_INT("offset", message->offset),
              JSON_INT("timestamp", time_of(printer, message)));
-    json_field(&writer, "key", "keyDecoded", &printer->key);
-    json_field(&writer, "value", "valueDecoded", &printer->value);
+    json_field(&writer, "key", "keyDecoded", "keyDecodedHash", &printer->key);
+    json_field(&writer, "value", "valueDecoded", "valueDecodedHash", &printer->value);
     if (printer->header_count > 0) JSON_PUT(&writer, JSON_ARRAY("headers"));
     for (size_t i = 0; header_at(printer, i, &name, &value); i++) {
         JSON_PUT(&writer, JSON_OBJECT(NULL), JSON_STRING("name", name),

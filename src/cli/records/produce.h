@@ -63,7 +63,6 @@ struct produce {
     bool null_empty, raw;
     struct view source; /* The first topic that a record with an offset names; empty: none. */
     bool warned_separator, warned_windows, warned_blank, warned_cr, warned_unit;
-    bool warned_decoded[2]; /* For values and for keys. */
     uint64_t line_number;
     struct produce_splitter splitter;
     int64_t oldest_ms; /* The lowest timestamp in the input that is not negative, or INT64_MAX. */

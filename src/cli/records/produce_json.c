@@ -1,6 +1,7 @@
 /* produce_json.c - a JSON object as a record, for `dohle produce --format json`.
  *
  * An object is stored completely or rejected: unknown, repeated and trailing data are errors. */
+#include "cli/records/decoded_hash.h"
 #include "cli/records/produce.h"
 #include "cli/timestamp.h"
 #include "sys/clock.h"
@@ -11,7 +12,7 @@
 #include <inttypes.h>
 
 /* What `consume` prints about the decoding of a key or value. */
-enum note { SCHEMA_ID, SCHEMA_GUID, FORMAT, SCHEMA_NAME, ERROR, WARNING, NOTE_COUNT };
+enum note { SCHEMA_ID, SCHEMA_GUID, FORMAT, SCHEMA_NAME, ERROR, WARNING, DECODED_HASH, NOTE_COUNT };
 
 /* A header has the fields up to KEY, a record those from VALUE on. */
 enum field {
@@ -42,8 +43,8 @@ static const char *const field_names[FIELD_COUNT] = {
     "keyBase64",     "headers",         "partition",   "timestamp",     "topic",
     "offset",        "payload",         "ts",          "tstype",        "broker",
     "keyDecoded",    "valueDecoded",    "keySchemaId", "keySchemaGuid", "keyFormat",
-    "keySchemaName", "keyError",        "keyWarning",  "valueSchemaId", "valueSchemaGuid",
-    "valueFormat",   "valueSchemaName", "valueError",  "valueWarning"};
+    "keySchemaName", "keyError",        "keyWarning", "keyDecodedHash", "valueSchemaId", "valueSchemaGuid",
+    "valueFormat",   "valueSchemaName", "valueError",  "valueWarning", "valueDecodedHash"};
 
 struct fields {
     struct json_scan_value values[FIELD_COUNT];
@@ -57,6 +58,7 @@ struct json_record {
     struct serde_original originals[2]; /* Of a value and a key that `consume` printed. */
     int32_t common_header_count;
     struct out quoted[2]; /* A value and a key that are strings for a schema. */
+    const char *edited;   /* "key" or "value", if its decoded JSON is the error. */
     char message[160];
 };
 
@@ -146,16 +148,24 @@ static bool take_original(struct json_record *r,
     return true;
 }
 
-/* Without a schema, an edited line cannot be told from one that `consume` printed. */
-static void warn_about_decoded(struct produce *produce, enum field field)
+/* Without a schema, only the bytes can be stored, and an edit of their JSON would be lost. */
+static bool check_unedited(struct json_record *r,
+                           enum field field,
+                           const struct json_scan_value *decoded,
+                           const char *printed_hash)
 {
-    const char *name = field_names[field];
-    if (produce->warned_decoded[field == KEY]) return;
-    produce->warned_decoded[field == KEY] = true;
-    cli_warn(
-        produce->client.cli,
-        "line %llu: \"%sDecoded\" is ignored, here and in later lines, and the bytes of \"%s\" or \"%sBase64\" are stored; if you edited it, encode it with --%s-schema",
-        (unsigned long long)produce->line_number, name, name, name, name);
+    char hash[DECODED_HASH_BYTES];
+    struct view text =
+        decoded->text != NULL ? view_of(decoded->text, (uint32_t)decoded->size) : VIEW("null");
+    const char *own = decoded->string
+                          ? decoded_hash_of_string(text, hash)
+                          : decoded_hash_of_json(r->produce->client.cli->mem, text, hash);
+    if (printed_hash != NULL && strcmp(printed_hash, own) == 0) return true;
+    r->edited = field_names[field];
+    return fail_field(r, field_names[field == KEY ? KEY_DECODED : VALUE_DECODED],
+                      printed_hash != NULL
+                          ? "was edited, so it needs a schema"
+                          : "has no hash and may have been edited, so it needs a schema");
 }
 
 /* With a schema, the bytes are the JSON to encode, unless they are encoded already. A string that
@@ -174,8 +184,9 @@ static bool take_field(struct json_record *r,
     if (!has_schema && fields->present[decoded] && !as_bytes)
         return fail_field(r, field_names[decoded], "needs a schema");
     if (!take_bytes(r, fields, field, out)) return false;
-    if (!has_schema && fields->present[decoded]) warn_about_decoded(r->produce, field);
-    if (!has_schema) return true;
+    if (!has_schema)
+        return !fields->present[decoded] ||
+               check_unedited(r, field, &fields->values[decoded], text_of(&notes[DECODED_HASH]));
     struct produce_bytes bytes =
         value->string || value[1].string ? *out : (struct produce_bytes){0};
     if (fields->present[decoded])
@@ -352,6 +363,13 @@ static void report_error(const struct json_record *r,
     else
         cli_fail(cli, CLI_FAILED, "lines %" PRIu64 " to %" PRIu64 ": %s", start.line,
                  r->produce->line_number, r->scan.error);
+    if (r->edited != NULL) {
+        cli_hint(
+            cli,
+            "to encode that JSON, add --%s-schema SCHEMA; to store the original bytes, remove the field with `jq -c 'del(.%sDecoded)'`",
+            r->edited, r->edited);
+        return;
+    }
     cli_hint(
         cli,
         "each record is one object with key, value, headers [{name, value}], partition and timestamp; %s",

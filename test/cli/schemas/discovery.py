@@ -82,12 +82,22 @@ def test_discovery_changes_no_record() -> None:
         commands.run("produce", copy, "--format", "json", data=commands.run("consume", topic, "--json")[0])
         assert commands.stored(copy) == values
 
-        edited, line = commands.topic(), json.dumps(decoded[0] | {"valueDecoded": {"id": 2, "item": "tea"}, "keyDecoded": "j"}) + "\n"
-        errors = commands.run("produce", edited, "--format", "json", data=line * 2)[1]
-        for field in "key", "value":
-            assert errors.count(f'"{field}Decoded" is ignored') == errors.count(f"--{field}-schema") == 1, errors
-        assert "warning" not in commands.run("produce", edited, "--format", "json", data=json.dumps(plain[0]))[1]
-        assert '"valueDecoded"' not in commands.run("produce", edited, "--format", "json", "--value-schema", "orders-value", data=line)[1]
+        edited, order = commands.topic(), decoded[0]["valueDecoded"]
+        line = json.dumps(decoded[0] | {"valueDecoded": {"id": 2, "item": "tea"}}) + "\n"
+        without_hash = {name: value for name, value in decoded[0].items() if name != "valueDecodedHash"}
+        swapped = dict(zip(order, reversed(order.values()), strict=True))
+        for field, text in (("value", line), ("value", json.dumps(without_hash)), ("value", json.dumps(decoded[0] | {"valueDecoded": swapped})),
+                            ("value", json.dumps(decoded[0] | {"valueDecoded": None})), ("key", json.dumps(decoded[0] | {"keyDecoded": "j"}))):
+            errors = commands.run("produce", edited, "--format", "json", data=text, code=1)[1]
+            assert f'"{field}Decoded"' in errors and f"--{field}-schema" in errors and f"del(.{field}Decoded)" in errors, errors
+        assert commands.stored(edited) == []
+        assert decoded[0]["valueDecodedHash"] == "PINNED", "saved lines must keep their hash"
+        # Another program may reorder the members, and spell a number in its own way.
+        rewritten = dict(reversed((order | {"id": float(order["id"])}).items()))
+        for record in plain[0], decoded[0] | {"valueDecoded": rewritten}:
+            assert "warning" not in commands.run("produce", edited, "--format", "json", data=json.dumps(record, indent=2))[1]
+        commands.run("produce", edited, "--format", "json", data=json.dumps({name: value for name, value in json.loads(line).items() if name != "valueDecoded"}))
+        commands.run("produce", edited, "--format", "json", "--value-schema", "orders-value", data=line)
         assert commands.stored(edited) == [ORDER] * 3 + [framed(1, b"\x04\x06tea\x00")]
 
         orders = commands.topic()
