@@ -86,10 +86,10 @@ static struct view trimmed(const char *text)
 }
 
 /* Kafka's script takes DescribeConfigs in any case, but not DESCRIBE_CONFIGS. */
-static int8_t operation_of(const struct script *script, struct view name)
+static int8_t operation_of(struct view name)
 {
     bool has_joint = view_contains(name, "_") || view_contains(name, "-");
-    return has_joint && script_is_destructive(script) ? 0 : acl_code(ACL_OPERATIONS, name);
+    return has_joint ? 0 : acl_code(ACL_OPERATIONS, name);
 }
 
 /* Filters that match every ACL of the resources that the options name. */
@@ -149,7 +149,7 @@ static int read_operations(struct script *script, int8_t type, uint32_t *out)
     if (script_has(script, "producer") || script_has(script, "consumer"))
         *out = operations_of_roles(script, type);
     for (int at = 0; (name = script_next(script, "operation", &at)) != NULL;) {
-        uint32_t bit = BIT(operation_of(script, trimmed(name)));
+        uint32_t bit = BIT(operation_of(trimmed(name)));
         if ((bit & (acl_type_operations(type) | BIT(ACL_ALL))) == 0)
             return cli_fail(
                 script->cli, CLI_USAGE,
@@ -379,7 +379,7 @@ static int run(struct script *script)
             return CLI_USAGE;
     for (size_t i = 0; i < ARRAY_SIZE(conflicts); i++)
         if (!script_excludes(script, conflicts[i][0], conflicts[i][1])) return CLI_USAGE;
-    if (script_is_destructive(script) && !script_has(script, "producer") &&
+    if (!script_has(script, "producer") &&
         (!script_excludes(script, "consumer", "cluster") ||
          !script_excludes(script, "consumer", "transactional-id")))
         return CLI_USAGE;

@@ -97,6 +97,7 @@ static int act(struct script *script)
 
 static int run(struct script *script)
 {
+    if (!script_excludes(script, "config", "command-config")) return CLI_USAGE;
     return script_connect(script, NULL, act);
 }
 

@@ -86,7 +86,7 @@ static int read_entities(struct script *script, struct entities *out)
         bool is_name = !is_type && (type != NULL || is_general);
         general = general || is_general;
         specific = specific || (type != NULL && !is_general);
-        if (general && specific && script_is_destructive(script))
+        if (general && specific)
             return cli_fail(
                 script->cli, CLI_USAGE,
                 "use either --entity-type and --entity-name, or options such as --topic and --user");

@@ -65,6 +65,10 @@ static int pass_settings(struct script *script)
     if (group != NULL && configured != NULL && strcmp(group, configured) != 0)
         return cli_fail(script->cli, CLI_USAGE,
                         "--group and the property group.id name different groups");
+    const struct property *in_file = properties_find(&config->file, VIEW("group.id"));
+    if (in_file != NULL && !view_is(in_file->value, configured))
+        return cli_fail(script->cli, CLI_USAGE,
+                        "the file and --command-property name different groups; remove one group.id");
     if (script_has(script, "from-beginning") && reset != NULL && strcmp(reset, "earliest") != 0)
         return cli_fail(script->cli, CLI_USAGE,
                         "--from-beginning cannot be used with auto.offset.reset=%s", reset);
@@ -127,6 +131,7 @@ static bool check_options(struct script *script)
         offset != NULL && (strcmp(offset, "earliest") == 0 || strcmp(offset, "latest") == 0);
     return (script_has(script, "include") || script_requires(script, "topic")) &&
            script_excludes(script, "include", "topic") &&
+           script_excludes(script, "consumer.config", "command-config") &&
            script_excludes(script, "include", "partition") &&
            script_excludes(script, "offset", "from-beginning") &&
            script_excludes(script, "group", "partition") &&

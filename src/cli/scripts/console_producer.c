@@ -121,16 +121,39 @@ static bool take_line(struct produce *produce, struct view line)
     return true;
 }
 
+/* With equal texts, a line could be read in two ways. */
+static bool check_separators(const struct console_producer *p)
+{
+    const struct view texts[] = {p->headers_delimiter, p->headers_separator,
+                                 p->header_key_separator, p->null_marker};
+    const char *problem = NULL;
+    bool equal = !p->null_marker.null && view_equal(p->key_separator, p->null_marker);
+    for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
+        for (size_t j = 0; j < i; j++)
+            equal |= !texts[i].null && view_equal(texts[i], texts[j]);
+    if (equal)
+        problem = "headers.delimiter, headers.separator, headers.key.separator and null.marker must differ, and so must key.separator and null.marker";
+    if (p->key_separator.size == 0 || p->headers_delimiter.size == 0 ||
+        p->headers_separator.size == 0 || p->header_key_separator.size == 0)
+        problem = "a separator is empty; put it in quotes";
+    if (problem != NULL) (void)cli_fail(p->script->cli, CLI_USAGE, "%s", problem);
+    return problem == NULL;
+}
+
 static bool read_format(struct script *script, struct console_producer *p)
 {
     struct properties all = {0};
-    if (!script_properties(script, "reader-config", "reader-property", &all)) return false;
+    /* As in Kafka, --topic overrides the file, and a property overrides --topic. */
+    if (!script_properties(script, "reader-config", NULL, &all) ||
+        properties_set(&all, VIEW("topic"), view_of_string(script_value(script, "topic")), &script->arena) != PROPERTIES_OK ||
+        !script_properties(script, NULL, "reader-property", &all))
+        return false;
     script_warn_about_unknown(
         script, &all,
         "parse.key,key.separator,parse.headers,headers.delimiter,headers.separator,headers.key.separator,ignore.error,null.marker,topic");
     script_pass(
         script, "--topic=%s",
-        script_string(script, script_property(&all, "topic", script_value(script, "topic"))));
+        script_string(script, script_property(&all, "topic", "")));
     p->parse_key = script_property_is_true(&all, "parse.key", false);
     p->parse_headers = script_property_is_true(&all, "parse.headers", false);
     p->ignore_error = script_property_is_true(&all, "ignore.error", false);
@@ -141,11 +164,7 @@ static bool read_format(struct script *script, struct console_producer *p)
     p->null_marker = script_property(&all, "null.marker", NULL);
     /* Kafka takes this one as a regular expression, so its callers write | as \|. */
     if (p->headers_separator.size == 2) (void)view_skip(&p->headers_separator, "\\");
-    if (p->key_separator.size > 0 && p->headers_delimiter.size > 0 &&
-        p->headers_separator.size > 0 && p->header_key_separator.size > 0)
-        return true;
-    (void)cli_fail(script->cli, CLI_USAGE, "a separator is empty; put it in quotes");
-    return false;
+    return check_separators(p);
 }
 
 /* Applies the properties that librdkafka lacks. */
@@ -185,7 +204,7 @@ static int run(struct script *script)
                                  .sticky_index = (uint32_t)getpid()};
     const char *codec = script_value(script, "compression-codec");
     int64_t timeout_ms = (int64_t)SCRIPT_TIMEOUT_S * 1000;
-    if (!script_requires(script, "topic") || !read_format(script, &p) ||
+    if (!script_requires(script, "topic") || !script_excludes(script, "producer.config", "command-config") || !read_format(script, &p) ||
         !script_integer(script, "max-block-ms", (struct cli_range){0, INT64_MAX}, &timeout_ms))
         return CLI_USAGE;
     if (codec != NULL) script_pass(script, "--compression=%s", *codec != '\0' ? codec : "gzip");

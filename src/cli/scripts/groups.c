@@ -166,14 +166,6 @@ static bool open_offsets(struct talk *talk, const char *name, struct group_offse
     return !out->share;
 }
 
-/* For a reset that Kafka's script refuses. A dry run goes on, with a warning. */
-static bool is_refused(struct script *script, const char *problem)
-{
-    if (script_is_destructive(script)) return true;
-    cli_warn(script->cli, "--execute would refuse this command: %s", problem);
-    return false;
-}
-
 /* Kafka's script changes nothing if two --topic options overlap. */
 static int select_partitions(struct script *script,
                              const struct group_offsets *group,
@@ -186,9 +178,8 @@ static int select_partitions(struct script *script,
     int code = (int)group_reset_select(&script->talk, group, rows);
     for (int at = 0; code == CLI_OK && (text = script_next(script, "topic", &at)) != NULL;)
         code = offsets_add_selection(&script->talk, &named, text);
-    const char *overlap = "--topic names a partition twice; name it only once";
-    if (code != CLI_OK || named.count <= rows->count || !is_refused(script, overlap)) return code;
-    talk_report(&script->talk, TALK_ERROR, "%s", overlap);
+    if (code != CLI_OK || named.count <= rows->count) return code;
+    talk_report(&script->talk, TALK_ERROR, "--topic names a partition twice; name it only once");
     return CLI_FAILED;
 }
 
@@ -214,10 +205,8 @@ static int reset_groups(struct script *script, struct selection groups)
 {
     struct group_reset reset;
     int code = (int)group_reset_read(script->cli, &reset);
-    const char *too_long = "--by-duration reaches back before 1970; use --to-earliest";
-    if (code == CLI_OK && script_has(script, "by-duration") && reset.number <= 0 &&
-        is_refused(script, too_long))
-        code = cli_fail(script->cli, CLI_USAGE, "%s", too_long);
+    if (code == CLI_OK && script_has(script, "by-duration") && reset.number <= 0)
+        code = cli_fail(script->cli, CLI_USAGE, "--by-duration reaches back before 1970; use --to-earliest");
     for (size_t i = 0; code == CLI_OK && i < groups.count; i++)
         code = plan_reset(script, &groups.items[i], reset);
     if (code != CLI_OK) return code;
@@ -328,9 +317,8 @@ static bool check_offset_options(struct script *script)
                        "--delete-offsets takes one --group; run the script once for each group");
         return false;
     }
-    const char *time_form = "--to-datetime takes a time such as 2026-11-30T10:00:00.000";
-    if (time != NULL && !is_kafka_time(time) && is_refused(script, time_form)) {
-        (void)cli_fail(script->cli, CLI_USAGE, "%s, not \"%s\"", time_form, time);
+    if (time != NULL && !is_kafka_time(time)) {
+        (void)cli_fail(script->cli, CLI_USAGE, "--to-datetime takes a time such as 2026-11-30T10:00:00.000, not \"%s\"", time);
         return false;
     }
     struct cli_range any = {INT64_MIN, INT64_MAX};

@@ -13,7 +13,7 @@
 enum script_kind {
     SCRIPT_ACTION, /* Exactly one must be given, if the script has any. */
     SCRIPT_FLAG,
-    SCRIPT_VALUE,    /* The last counts. A destructive command must not repeat it. */
+    SCRIPT_VALUE,    /* Must not be repeated, except with `subcommands`, where the last counts. */
     SCRIPT_FIRST,    /* A value of which the first counts. */
     SCRIPT_VALUES,   /* May be repeated. */
     SCRIPT_OPTIONAL, /* Takes the next argument, unless that is an option. */
@@ -84,9 +84,6 @@ bool script_has(const struct script *script, const char *name);
 const char *script_next(const struct script *script, const char *name, int *at);
 int script_count(const struct script *script, const char *name);
 bool script_does(const struct script *script, const char *action);
-
-/* Whether the command line deletes or overwrites something. */
-bool script_is_destructive(const struct script *script);
 
 /* These print an error before they return false. `*out` stays if the option is absent. */
 MUST_USE bool script_integer(struct script *script,

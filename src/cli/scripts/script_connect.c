@@ -99,21 +99,12 @@ static void report_on_both(struct talk *talk, enum talk_message kind, const char
     script->report(talk, kind, text);
 }
 
-/* An empty address, as after a variable that is not set, must not select the default cluster. */
-static int check_address(struct script *script)
-{
-    const char *given = script_value(script, "bootstrap-server");
-    if (given == NULL || *given != '\0' || !script_is_destructive(script)) return CLI_OK;
-    return cli_fail(script->cli, CLI_USAGE, "--bootstrap-server is empty; give HOST:PORT");
-}
-
 int script_connect(struct script *script,
                    const struct cli_command *command,
                    int (*run)(struct script *script))
 {
     struct talk *talk = &script->talk;
     int code = script_configure(script, command);
-    if (code == CLI_OK) code = check_address(script);
     if (code == CLI_OK) code = (int)client_config_check(script->cli, &talk->config, false);
     if (code == CLI_OK) code = talk_connect(talk, true);
     script->report = talk->report;
@@ -191,8 +182,7 @@ bool script_match(struct script *script,
 {
     const struct metadata_response *metadata = script->talk.metadata;
     struct view fault;
-    if (regex != NULL && script_is_destructive(script) && !is_as_in_java(script, regex))
-        return false;
+    if (regex != NULL && !is_as_in_java(script, regex)) return false;
     struct regex *compiled =
         regex == NULL ? NULL : regex_new(&script->arena, view_of_string(regex), &fault);
     if (regex != NULL && compiled == NULL) {

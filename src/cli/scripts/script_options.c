@@ -163,14 +163,14 @@ static int take_word(struct script *script, const char *word)
     return CLI_OK;
 }
 
-/* Kafka refuses these, and so does a destructive command. */
+/* Kafka's scripts refuse these. Those with subcommands use another parser, which does not. */
 static int check_repetition(struct script *script, const struct script_given *given)
 {
     const struct script_given *first = earlier(script, given->option);
     bool repeats_value =
         given->option->kind == SCRIPT_VALUE || given->option->kind == SCRIPT_OPTIONAL;
     if (first == given) return CLI_OK;
-    if (!script_is_destructive(script)) {
+    if (script->command->subcommands) {
         if (repeats_value)
             cli_warn(script->cli, "--%s is given more than once; only the last value is used",
                      given->name);
@@ -203,9 +203,9 @@ static int check_action(struct script *script)
                             script->command->subcommands ? "" : "--", script->action);
     for (int i = 0; i < script->given_count; i++)
         if (check_repetition(script, &script->given[i]) != CLI_OK) return CLI_USAGE;
-    if (script->has_separator && script_is_destructive(script))
+    if (script->has_separator)
         return cli_fail(script->cli, CLI_USAGE,
-                        "Kafka's script ignores the arguments after --; remove it to use them");
+                        "Kafka's script does not read the options after --; remove it to use them");
     return CLI_OK;
 }
 
@@ -288,13 +288,6 @@ int script_count(const struct script *script, const char *name)
 bool script_does(const struct script *script, const char *action)
 {
     return strcmp(script->action, action) == 0;
-}
-
-bool script_is_destructive(const struct script *script)
-{
-    return config_list_has(VIEW("alter,delete,delete-offsets,remove"),
-                           view_of_string(script->action)) ||
-           script_has(script, "execute");
 }
 
 bool script_integer(struct script *script, const char *name, struct cli_range range, int64_t *out)

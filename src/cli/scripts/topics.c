@@ -69,8 +69,8 @@ static bool read_topic(struct script *script, topics_creation *out)
     struct properties configs = {0};
     int64_t partitions = -1, replicas = -1;
     *out = (topics_creation){.name = view_of_string(script_value(script, "topic"))};
-    if (!script_integer(script, "partitions", (struct cli_range){-1, INT32_MAX}, &partitions) ||
-        !script_integer(script, "replication-factor", (struct cli_range){-1, INT16_MAX},
+    if (!script_integer(script, "partitions", (struct cli_range){1, INT32_MAX}, &partitions) ||
+        !script_integer(script, "replication-factor", (struct cli_range){1, INT16_MAX},
                         &replicas) ||
         !script_properties(script, NULL, "config", &configs))
         return false;
@@ -78,6 +78,10 @@ static bool read_topic(struct script *script, topics_creation *out)
     out->replication_factor = (int16_t)replicas;
     SCRIPT_LIST(script, out->configs.items, configs.count);
     for (uint32_t i = 0; i < configs.count; i++) {
+        if (view_contains(configs.items[i].value, "=")) {
+            (void)cli_fail(script->cli, CLI_USAGE, "--config takes one NAME=VALUE; repeat the option for each config");
+            return false;
+        }
         out->configs.items[i].name = configs.items[i].name;
         out->configs.items[out->configs.count++].value = config_trim(configs.items[i].value);
     }
@@ -189,8 +193,19 @@ static int act(struct script *script)
                                         : delete_topics(script, topics, results);
 }
 
+static bool check_describe(struct script *script)
+{
+    static const char *const filters[] = {"under-replicated-partitions", "unavailable-partitions",
+                                          "under-min-isr-partitions", "at-min-isr-partitions"};
+    for (size_t i = 0; i < ARRAY_SIZE(filters); i++)
+        if (!script_excludes(script, "topics-with-overrides", filters[i])) return false;
+    return !script_has(script, "if-exists") || script_has(script, "topic-id") ||
+           script_requires(script, "topic");
+}
+
 static int run(struct script *script)
 {
+    if (script_does(script, "describe") && !check_describe(script)) return CLI_USAGE;
     bool reads = script_does(script, "list") || script_does(script, "describe");
     if (!reads && !script_requires(script, "topic")) return CLI_USAGE;
     if (script_does(script, "alter") && script_has(script, "config"))
@@ -219,7 +234,7 @@ static const struct script_option options[] = {
     {"config",                      SCRIPT_VALUES,  "create,alter",          NULL                                      },
     {"if-not-exists",               SCRIPT_FLAG,    "create",                NULL                                      },
     {"if-exists",                   SCRIPT_FLAG,    "describe,alter,delete", NULL                                      },
-    {"exclude-internal",            SCRIPT_FLAG,    "list,describe,create",  NULL                                      },
+    {"exclude-internal",            SCRIPT_FLAG,    "list,describe",  NULL                                      },
     {"topics-with-overrides",       SCRIPT_FLAG,    "describe",              NULL                                      },
     {"under-replicated-partitions", SCRIPT_FLAG,    "describe",              NULL                                      },
     {"unavailable-partitions",      SCRIPT_FLAG,    "describe",              NULL                                      },

@@ -57,7 +57,7 @@ def fill(server):
 
 
 def lines_that_kafka_accepts(kind, folder):
-    """Those of refused.txt with which Kafka's tools change a server of this kind after all."""
+    """Those of refused.txt that Kafka's tools carry out after all, against a server of this kind."""
     found = []
     write_files(folder)
     with Cluster(combined=[kind], settings=SETTINGS) as cluster, contextlib.closing(kafka.Tools()) as tools:
@@ -66,14 +66,16 @@ def lines_that_kafka_accepts(kind, folder):
         for line in refused_lines():
             before = state_of(node)
             name, *words = shlex.split(line.replace("FILES", str(folder)))
-            tools.run(CLASSES[name], "--bootstrap-server", node.address, *words, data=REFUSED_INPUT.encode(), seconds=120)
-            found += [line] * (state_of(node) != before)
+            code, text = tools.run(CLASSES[name], *arguments([name, *words], KAFKA_NAME, node.address, {}), data=REFUSED_INPUT.encode(), seconds=120)
+            only_reads = name in ("get-offsets", "cluster") or {"--list", "--describe", "--dry-run"} & set(words)
+            found += [line] * (state_of(node) != before or bool(only_reads and code == 0 and "Error" not in text))
     return found
 
 
 def write_files(folder):
     (folder / "heading.csv").write_text("topic,partition,offset\nplain,0,1\n")
     (folder / "offsets.csv").write_text("plain,0,1\n")
+    (folder / "group.properties").write_text("group.id=new\n")
     (folder / "topic.properties").write_text("max.message.bytes = 500000\n")
     (folder / "client.properties").write_text("security.protocol=PLAINTEXT\nrequest.timeout.ms=20000\n")
     for name in KAFKA_NAME, DOHLE_NAME:

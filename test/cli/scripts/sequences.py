@@ -1,7 +1,7 @@
 """A user types the same command lines into Kafka's tools and Dohle's scripts, each with a server of its own. Some lines have a slip.
 
 Kafka's tools are the model. After each line, the servers must look the same to clients, and the exit codes and outputs must agree. A script may
-refuse a line with a slip, if it changes nothing. Slips are typed into destructive lines, because only those are as strict as Kafka's.
+refuse a line with a slip, if it changes nothing.
 """
 import collections
 import contextlib
@@ -24,7 +24,6 @@ from topic_client import ask
 STEPS = 20
 TOPICS, GROUPS, USERS = ("orders", "payments", "audit"), ("billing", "search"), ("alice", "bob")
 PLANS = {"one": "orders,0,1\n", "named": "billing,orders,1,0\nsearch,orders,0,1\n", "heading": "topic,partition,offset\norders,0,0\n"}
-DESTRUCTIVE = ("--alter", "--delete", "--delete-offsets", "--remove", "--execute")
 EMPTY_PARTITION = re.compile(r"\nWarn: Partition \d+ from topic .*\n")
 
 
@@ -73,10 +72,6 @@ MISTYPED = {"--partitions": ("-1", "0"), "--topic": ("'payments','audit'", "orde
             "--add-config": ("retention.ms=5=6", "SCRAM-SHA-256=password=a", "SCRAM-SHA-256=[password=a],SCRAM-SHA-512=[password=a]"),
             "--delete-config": ("SCRAM-SHA-256,SCRAM-SHA-512",), "--operation": ("DESCRIBE_CONFIGS", "read"), "--to-datetime": ("2020-01-01", "2020-01-01T00:00:00"),
             "--to-offset": ("-1",)}
-
-
-def is_destructive(options):
-    return any(option[0] in DESTRUCTIVE for option in options)
 
 
 @st.composite
@@ -167,10 +162,10 @@ class User(RuleBasedStateMachine):
     def change_topics_or_groups(self, script, data):
         self.administer(script, data)
 
-    @rule(script=st.sampled_from(["acls", "configs", "consumer-groups", "topics"]), data=st.data())
+    @rule(script=st.sampled_from(sorted(LINES)), data=st.data())
     def slip(self, script, data):
-        options = data.draw(LINES[script].filter(is_destructive))
-        self.type_line(script, data.draw(with_a_slip(script, options).filter(is_destructive)), has_slip=True)
+        options = data.draw(LINES[script])
+        self.type_line(script, data.draw(with_a_slip(script, options)), has_slip=True)
 
     @rule(topic=st.sampled_from(TOPICS), keys=st.lists(st.sampled_from("abcdef"), min_size=1, max_size=4))
     def produce(self, topic, keys):

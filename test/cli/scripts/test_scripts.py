@@ -129,12 +129,15 @@ def test_what_has_no_effect_gets_a_warning(script):
     assert "no effect" in script("topics --list stray").stderr
 
 
-def test_a_command_that_only_reads_takes_the_last_of_repeated_options(script):
-    script("topics --create --topic repeated")
-    for line in ("topics --list", "topics --describe", "get-offsets"):
-        done = script(f"{line} --topic absent --topic repeated")
-        assert "repeated" in done.stdout
-        assert "only the last value" in done.stderr
+def test_a_script_with_subcommands_takes_the_last_of_repeated_options(node):
+    done = check_dohle("kafka-cluster", "cluster-id", "--bootstrap-server", Node().address, "--bootstrap-server", node.address)
+    assert "only the last value" in done.stderr
+
+
+def test_the_topic_option_overrides_the_readers_file(script, tmp_path):
+    (tmp_path / "reader").write_text("topic=of-the-file\n")
+    script(f"console-producer --topic of-the-option --reader-config {tmp_path}/reader", "one\n")
+    assert script("topics --list --topic 'of-the.*'").stdout == "of-the-option\n"
 
 
 def test_scripts_wait_for_a_broker_that_starts_later():
@@ -384,21 +387,6 @@ def test_an_empty_address_does_not_select_the_default_cluster(precious):
     default = os.environ | {"DOHLE_BOOTSTRAP": precious.address}
     assert "is empty" in check_dohle("kafka-topics", "--delete", "--topic", "plain", "--bootstrap-server", "", status=1, env=default).stderr
     assert "plain" in check_dohle("kafka-topics", "--list", "--bootstrap-server", precious.address).stdout
-
-
-def test_only_a_destructive_line_is_as_strict_as_kafkas(script):
-    assert "only the last" in script("topics --create --topic lenient-1 --topic lenient-2 --partitions -1 --replication-factor -1").stderr
-    script("console-producer --topic lenient-1 --topic lenient-2 --property headers.separator=:", "one\n")
-    assert script("get-offsets -- --topic lenient-2").stdout == "lenient-2:0:1\n"
-    script("topics --del --topic lenient-2")
-    assert "lenient" not in script("topics --list").stdout
-
-
-@pytest.mark.parametrize("options", ["--to-datetime 2020-01-01T00:00:00", "--by-duration P30000D", "--topic planned:0 --to-earliest"])
-def test_a_dry_run_only_warns_about_a_reset_that_kafka_refuses(script, options):
-    script("console-producer --topic planned", "one\n")
-    done = script(f"consumer-groups --reset-offsets --group planner --topic planned {options} --dry-run --export")
-    assert done.stdout.strip() == "planned,0,0" and "--execute would refuse" in done.stderr
 
 
 def test_offsets_of_several_groups_come_back_from_their_export(script, tmp_path):
