@@ -9,6 +9,7 @@
 #include <syslog.h>
 #include <unistd.h>
 
+#include "cli/client/client_tuning.h"
 #include "cli/load.h"
 #include "client/dial_peers.h"
 #include "gen/errors.h"
@@ -115,7 +116,8 @@ static enum cli_exit set_properties(struct client *client,
         const char *name = (const char *)list->items[i].name.data;
         const char *value = (const char *)list->items[i].value.data;
         char error[512];
-        if (client->own_partitioner && strcmp(name, "partitioner.class") == 0) continue;
+        if (client->own_partitioner && strncmp(name, "partitioner.", 12) == 0) continue;
+        value = client_tuning_adapt(client, name, value);
         rd_kafka_conf_res_t result = client->rd.conf_set(conf, name, value, error, sizeof(error));
         bool needed = (list == &client->talk.config.overrides && !client->tolerant) ||
                       (client->on_delivery != NULL && strncmp(name, "partitioner.", 12) == 0);
@@ -127,7 +129,7 @@ static enum cli_exit set_properties(struct client *client,
     return code;
 }
 
-static const char *read_setting(const struct client *client,
+const char *client_conf_setting(const struct client *client,
                                 const rd_kafka_conf_t *conf,
                                 const char *name,
                                 char out[CLIENT_SETTING_BYTES])
@@ -141,7 +143,7 @@ const char *client_setting(const struct client *client,
                            const char *name,
                            char out[CLIENT_SETTING_BYTES])
 {
-    return read_setting(client, client->rd.conf(client->handle), name, out);
+    return client_conf_setting(client, client->rd.conf(client->handle), name, out);
 }
 
 int64_t client_number(const struct client *client, const char *name)
@@ -155,11 +157,11 @@ static enum cli_exit set_codec_level(struct client *client, rd_kafka_conf_t *con
 {
     char codec[CLIENT_SETTING_BYTES], name[2 * CLIENT_SETTING_BYTES];
     (void)snprintf(name, sizeof(name), "compression.%s.level",
-                   read_setting(client, conf, "compression.codec", codec));
+                   client_conf_setting(client, conf, "compression.codec", codec));
     const char *level = client_config_get(&client->talk.config, name);
     if (level == NULL || client_config_get(&client->talk.config, "compression.level") != NULL)
         return CLI_OK;
-    return client_set(client, conf, "compression.level", level);
+    return client_set(client, conf, "compression.level", client_tuning_adapt(client, "compression.level", level));
 }
 
 static bool has_in_flight_limit(const struct client_config *config)
@@ -177,13 +179,13 @@ static bool settings_allow_idempotence(const struct client *client, const rd_kaf
     char text[CLIENT_SETTING_BYTES];
     for (size_t i = 0; i < ARRAY_SIZE(conflicts); i++)
         if (client_config_get(config, conflicts[i]) != NULL) return false;
-    if (has_in_flight_limit(config) && strtol(read_setting(client, conf, "max.in.flight", text),
+    if (has_in_flight_limit(config) && strtol(client_conf_setting(client, conf, "max.in.flight", text),
                                               NULL, 10) > IDEMPOTENT_IN_FLIGHT_MAX)
         return false;
     /* The effective values also cover the names with the prefix "topic.". */
-    return strcmp(read_setting(client, conf, "request.required.acks", text), "-1") == 0 &&
-           strcmp(read_setting(client, conf, "queuing.strategy", text), "lifo") != 0 &&
-           strcmp(read_setting(client, conf, "message.send.max.retries", text), "0") != 0;
+    return strcmp(client_conf_setting(client, conf, "request.required.acks", text), "-1") == 0 &&
+           strcmp(client_conf_setting(client, conf, "queuing.strategy", text), "lifo") != 0 &&
+           strcmp(client_conf_setting(client, conf, "message.send.max.retries", text), "0") != 0;
 }
 
 /* The library sends nothing until it has a producer id. But a cluster that has no quorum, or denies
@@ -323,7 +325,7 @@ static void set_resolver(rd_kafka_conf_t *conf)
 static bool is_cooperative(const struct client *client, const rd_kafka_conf_t *conf)
 {
     char text[CLIENT_SETTING_BYTES];
-    return strstr(read_setting(client, conf, "partition.assignment.strategy", text),
+    return strstr(client_conf_setting(client, conf, "partition.assignment.strategy", text),
                   "cooperative-sticky") != NULL;
 }
 
@@ -365,6 +367,7 @@ enum cli_exit client_open(struct cli *cli,
     if (code != CLI_OK) return code;
     rd_kafka_conf_t *conf = out->rd.conf_new();
     code = configure(out, conf, settings);
+    if (code == CLI_OK) client_tuning_reconcile(out, type, conf);
     if (code == CLI_OK) code = connect_admin(out, conf);
     if (code != CLI_OK) {
         out->rd.conf_destroy(conf);

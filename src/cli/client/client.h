@@ -109,7 +109,7 @@ struct client {
     enum client_idempotence idempotence; /* Set before client_open. */
     const char *default_id;              /* Likewise: the default of client.id. NULL: "dohle". */
     bool tolerant; /* Likewise: an unknown -X property gets a warning, as one in a file does. */
-    bool own_partitioner; /* Likewise: the caller applies partitioner.class. */
+    bool own_partitioner; /* Likewise: the caller applies partitioner.*. */
     /* Set before client_open by who wants to hear of each record; its opaque is the client. */
     void (*on_delivery)(rd_kafka_t *handle, const rd_kafka_message_t *message, void *opaque);
     char reason[900]; /* The last connection error. */
@@ -146,6 +146,11 @@ const char *client_setting(const struct client *client,
                            const char *name,
                            char out[CLIENT_SETTING_BYTES]);
 int64_t client_number(const struct client *client, const char *name);
+/* As client_setting(), before the client is made from `conf`. */
+const char *client_conf_setting(const struct client *client,
+                                const rd_kafka_conf_t *conf,
+                                const char *name,
+                                char out[CLIENT_SETTING_BYTES]);
 
 /* Say that `what` ("topic \"x\"", "the list of topics") failed and what the error means to a
  * person; `detail`, the broker's own words, may be NULL. CLI_FAILED. */

@@ -21,11 +21,11 @@ static const char *const ignored[] = {
     "max.poll.records", "metadata.max.idle.ms", "metadata.recovery.*", "metric.reporters",
     "metrics.*", "partitioner.adaptive.*", "partitioner.availability.*", "receive.buffer.bytes",
     "retry.backoff.max.ms", "sasl.login.refresh.*", "schema.registry.*", "send.buffer.bytes",
-    "socket.connection.setup.timeout.max.ms", "ssl.enabled.protocols", "ssl.protocol",
-    "ssl.*manager.algorithm", "ssl.client.auth", "sasl.kerberos.ticket.renew.*", "config.providers",
+    "socket.connection.setup.timeout.max.ms", "partitioner.rack.aware",
+    "ssl.client.auth", "sasl.kerberos.ticket.renew.*", "config.providers",
     "compression.*.level", /* client.c applies that of the codec in use. */
     "application.id", "auto.register.schemas", "specific.avro.*", "use.latest.version", "*.serde",
-    "*.subject.name.strategy", "spring.*", "share.*", "security.providers", "ssl.provider",
+    "*.subject.name.strategy", "spring.*", "share.*",
     "ssl.secure.random.implementation", "sasl.kerberos.min.time.before.relogin",
     "ssl.ca.certificate.stores",
 };
@@ -37,7 +37,7 @@ static const char *const neutral[][2] = {
     {"*.class", ""},
 };
 
-/* Properties that client_security.c applies. librdkafka never gets them. */
+/* Properties that client_security.c applies or refuses. librdkafka never gets them. */
 static const char *const credentials[] = {
     "security.protocol", "enable.sasl.oauthbearer.unsecure.jwt", "enable.ssl.certificate.verification",
     "sasl.jaas.config", "sasl.login.*", "sasl.mechanism", "sasl.mechanisms", "sasl.username", "sasl.password",
@@ -47,13 +47,9 @@ static const char *const credentials[] = {
     "ssl.truststore.type", "ssl.truststore.location", "ssl.truststore.password",
     "ssl.truststore.certificates", "ssl.ca.location", "ssl.ca.pem", "ssl.certificate.location",
     "ssl.certificate.pem", "ssl.crl.location", "ssl.endpoint.identification.algorithm", "ssl.key.location",
-    "ssl.key.password", "ssl.key.pem",
-};
-
-/* Options of librdkafka's own TLS and Kerberos code, which does not run. */
-static const char *const unsupported[] = {
-    "sasl.kerberos.kinit.cmd", "ssl.curves.list", "ssl.engine.id", "ssl.engine.location", "ssl.providers",
-    "ssl.sigalgs.list",
+    "ssl.key.password", "ssl.key.pem", "ssl.enabled.protocols", "ssl.protocol", "ssl.*manager.algorithm",
+    "security.providers", "ssl.provider", "ssl.providers", "ssl.curves.list", "ssl.sigalgs.list",
+    "ssl.engine.factory.class", "ssl.engine.id", "ssl.engine.location",
 };
 
 /* librdkafka's other properties. They tune `produce` and `consume`, where the library checks them. */
@@ -88,9 +84,6 @@ static const char *const revalued[][3] = {
     {"auto.offset.reset", "none", "error"},
     {"batch.size", "0", "1"},
     {"connections.max.idle.ms", "-1", "0"},
-    {"partition.assignment.strategy", "*.RangeAssignor*", "range"},
-    {"partition.assignment.strategy", "*.RoundRobinAssignor*", "roundrobin"},
-    {"partition.assignment.strategy", "*.CooperativeStickyAssignor*", "cooperative-sticky"},
 };
 /* clang-format on */
 
@@ -163,7 +156,7 @@ static enum cli_exit translate(struct config_reader *r, const char *name, const 
     if (nearest_distance(view_of_string(name), VIEW("bootstrap.servers")) <= 3)
         return invalid(r, name, "unknown property; did you mean bootstrap.servers?");
     if (providers_setting(view_of_string(name)) || MATCHES(credentials, name)) return CLI_OK;
-    if (MATCHES(unsupported, name)) {
+    if (strcmp(name, "sasl.kerberos.kinit.cmd") == 0) { /* The keytab gives new tickets. */
         cli_warn(r->cli, "%s: %s is not supported and has no effect", r->source, name);
         return CLI_OK;
     }

@@ -4,6 +4,7 @@
 #include <strings.h>
 #include <sys/stat.h>
 
+#include "core/config.h"
 #include "security/sasl/sasl.h"
 #include "security/tls/tls.h"
 #include "sys/file.h"
@@ -144,6 +145,39 @@ enum cli_exit client_security_open_login(struct cli *cli,
                               : (enum cli_exit)cli_fail(cli, CLI_USAGE, "%s", settings.error);
 }
 
+/* These replace or restrict the TLS and SASL code of Java or librdkafka, which does not run.
+ * Connecting without them could accept a server or an algorithm that the user has ruled out. */
+static enum cli_exit check_supported(struct cli *cli, const struct client_config *config)
+{
+    static const struct {
+        const char *name, *built_in;
+    } settings[] = {
+        {"security.providers", ""},
+        {"ssl.curves.list", ""},
+        {"ssl.engine.factory.class", "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"},
+        {"ssl.engine.id", ""},
+        {"ssl.engine.location", ""},
+        {"ssl.keymanager.algorithm", "PKIX,SunX509,NewSunX509"},
+        {"ssl.provider", "SunJSSE"},
+        {"ssl.providers", "default"},
+        {"ssl.sigalgs.list", ""},
+        {"ssl.trustmanager.algorithm", "PKIX,SunPKIX,SunX509,X509,X.509"},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(settings); i++) {
+        const char *name = settings[i].name;
+        struct view value = value_of(config, name);
+        bool applies = client_security_uses_tls(config) ||
+                       (client_security_uses_sasl(config) && strncmp(name, "ssl.", 4) != 0);
+        if (applies && value.size > 0 &&
+            !config_list_has(view_of_string(settings[i].built_in), value))
+            return (enum cli_exit)cli_fail(
+                cli, CLI_USAGE,
+                "the security setting %s is not supported; to connect without it, remove it or give it an empty value",
+                name);
+    }
+    return CLI_OK;
+}
+
 enum cli_exit client_security_open(struct cli *cli,
                                    const struct client_config *config,
                                    struct arena *arena,
@@ -154,6 +188,7 @@ enum cli_exit client_security_open(struct cli *cli,
         !client_config_is(config, "security.protocol", "PLAINTEXT"))
         return (enum cli_exit)cli_fail(
             cli, CLI_USAGE, "security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL");
-    enum cli_exit code = tls ? client_security_open_tls(cli, config, arena, out) : CLI_OK;
+    enum cli_exit code = check_supported(cli, config);
+    if (code == CLI_OK && tls) code = client_security_open_tls(cli, config, arena, out);
     return code == CLI_OK && sasl ? client_security_open_login(cli, config, arena, out) : code;
 }

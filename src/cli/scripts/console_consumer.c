@@ -3,7 +3,9 @@
 #include <inttypes.h>
 
 #include "cli/scripts/formatter.h"
+#include "cli/timestamp.h"
 #include "gen/metadata_request.h"
+#include "sys/clock.h"
 
 #define TOPIC_POLL_MS 200
 
@@ -55,6 +57,29 @@ static int32_t pass_topics(struct script *script)
     return topics.count;
 }
 
+/* `reset` is the effective auto.offset.reset, or NULL. */
+static int pass_start(struct script *script, const char *reset, bool has_group)
+{
+    struct view duration = view_of_string(reset);
+    int64_t duration_ms;
+    if (script_has(script, "offset")) return CLI_OK;
+    if (reset == NULL || (script_has(script, "partition") && !script_has(script, "from-beginning"))) {
+        script_pass(script, "--from=latest");
+    } else if (strcmp(reset, "earliest") == 0 || strcmp(reset, "latest") == 0) {
+        script_pass(script, "--from=%s", reset);
+    } else if (view_skip(&duration, "by_duration:") &&
+               timestamp_parse_iso_duration(view_string(duration), &duration_ms)) {
+        if (!has_group)
+            script_pass(script, "--from=@%" PRId64, MAX(clock_wall_ms() - duration_ms, 0));
+    } else if (strcmp(reset, "none") != 0 || !has_group) {
+        return cli_fail(
+            script->cli, CLI_USAGE,
+            "auto.offset.reset takes earliest, latest, by_duration:PT1H, or with a group none; not \"%s\"",
+            reset);
+    }
+    return CLI_OK;
+}
+
 /* Passes the group, the isolation level and the start, which properties can give too. */
 static int pass_settings(struct script *script)
 {
@@ -81,14 +106,7 @@ static int pass_settings(struct script *script)
     if (script_has(script, "from-beginning")) reset = "earliest";
     if (group == NULL && configured == NULL) /* For an offset that is out of range. */
         script_pass(script, "--set=auto.offset.reset=%s", reset != NULL ? reset : "latest");
-    if (script_has(script, "offset")) return CLI_OK;
-    if (reset == NULL || (script_has(script, "partition") && !script_has(script, "from-beginning")))
-        reset = "latest";
-    if (strcmp(reset, "earliest") != 0 && strcmp(reset, "latest") != 0)
-        return cli_fail(script->cli, CLI_USAGE,
-                        "auto.offset.reset=%s is not supported; see `dohle help consume`", reset);
-    script_pass(script, "--from=%s", reset);
-    return CLI_OK;
+    return pass_start(script, reset, group != NULL || configured != NULL);
 }
 
 /* Sets `*found` unless --timeout-ms passes first. */
@@ -118,6 +136,8 @@ static int prepare(struct script *script, struct consume *consume, bool *found)
     if (code == CLI_OK) code = talk_connect(talk, true);
     if (code == CLI_OK) code = await_topics(script, found);
     consume->never_commits = client_config_is(&talk->config, "enable.auto.commit", "false");
+    /* A partition without an offset is then an error, and must not get one. */
+    consume->commits_positions = !client_config_is(&talk->config, "auto.offset.reset", "none");
     talk_close(talk);
     return code;
 }
@@ -154,8 +174,7 @@ static int run(struct script *script)
     struct consume consume = {.printer.print = print_record,
                               .printer.context = &formatter,
                               .client.default_id = "console-consumer",
-                              .client.tolerant = true,
-                              .commits_positions = true};
+                              .client.tolerant = true};
     if (!check_options(script) || !formatter_open(script, &formatter)) return CLI_USAGE;
     int64_t limit = number_of(script, "max-messages"), timeout_ms = number_of(script, "timeout-ms");
     bool found = false;

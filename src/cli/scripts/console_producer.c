@@ -13,7 +13,7 @@
 struct console_producer {
     struct produce produce; /* First, so that take_line() finds the rest. */
     struct script *script;
-    bool parse_key, parse_headers, ignore_error, sync, prompts, round_robin;
+    bool parse_key, parse_headers, ignore_error, sync, prompts, round_robin, ignores_keys;
     struct view key_separator, headers_delimiter, headers_separator, header_key_separator,
         null_marker;
     uint32_t sticky_index;
@@ -96,7 +96,7 @@ static bool send_record(struct console_producer *p, struct view line)
         return false;
     struct produce_record record = {.key = bytes_of(unless_marker(p, key)),
                                     .value = bytes_of(unless_marker(p, line))};
-    record.partition = record.key.ptr == NULL || p->round_robin ? sticky_partition(p, line.size)
+    record.partition = record.key.ptr == NULL || p->round_robin || p->ignores_keys ? sticky_partition(p, line.size)
                                                                 : RD_KAFKA_PARTITION_UA;
     if (!produce_send(&p->produce, &record)) return false;
     if (p->sync) produce_drain(&p->produce);
@@ -177,7 +177,10 @@ static int read_properties(struct script *script, struct console_producer *p, in
         (!config_parse_int64(view_of_string(block), timeout_ms) || *timeout_ms < 0))
         code = cli_fail(script->cli, CLI_USAGE, "max.block.ms must be a number, at least 0");
     p->round_robin = client_config_is(config, "partitioner.class", ROUND_ROBIN);
-    p->produce.client.own_partitioner = p->round_robin;
+    const char *partitioner = client_config_get(config, "partitioner.class");
+    p->ignores_keys = client_config_is(config, "partitioner.ignore.keys", "true") &&
+                      (partitioner == NULL || *partitioner == '\0');
+    p->produce.client.own_partitioner = p->round_robin || p->ignores_keys;
     talk_close(&script->talk);
     return code;
 }

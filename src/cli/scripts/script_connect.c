@@ -55,9 +55,8 @@ static void warn_about_ignored(struct script *script)
         "buffer.memory", "interceptor.classes", "max.poll.records", "metadata.max.idle.ms",
         "metadata.recovery.*", "metric.reporters", "partitioner.adaptive.*", "partitioner.availability.*",
         "receive.buffer.bytes", "retry.backoff.max.ms", "sasl.kerberos.min.time.before.relogin",
-        "sasl.kerberos.ticket.renew.*", "sasl.login.refresh.*", "security.providers", "send.buffer.bytes",
-        "socket.connection.setup.timeout.max.ms", "ssl.*manager.algorithm", "ssl.enabled.protocols",
-        "ssl.protocol", "ssl.provider", "ssl.secure.random.implementation",
+        "sasl.kerberos.ticket.renew.*", "sasl.login.refresh.*", "send.buffer.bytes",
+        "socket.connection.setup.timeout.max.ms", "ssl.secure.random.implementation", "partitioner.rack.aware",
     };
     /* clang-format on */
     const struct client_config *config = &script->talk.config;
