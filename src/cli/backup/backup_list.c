@@ -294,10 +294,11 @@ static int run(struct cli *cli)
 
 static const struct cli_option options[] = {
     CLI_OPTION("point", 0, "N", "List the partitions and offsets of this restore point."),
-    CLI_OPTION("max-age",
-               0,
-               "SECONDS",
-               "Fail if the latest point is older, lacks a selected topic, or needs expired objects."),
+    CLI_OPTION(
+        "max-age",
+        0,
+        "SECONDS",
+        "Fail if the latest point is older, lacks a selected topic, or needs expired objects."),
     ARCHIVE_OPTIONS,
     CLI_FLAG("json", 'j', "Print a line of JSON for each row."),
     CLI_OPTIONS_END,

@@ -161,7 +161,8 @@ static enum cli_exit set_codec_level(struct client *client, rd_kafka_conf_t *con
     const char *level = client_config_get(&client->talk.config, name);
     if (level == NULL || client_config_get(&client->talk.config, "compression.level") != NULL)
         return CLI_OK;
-    return client_set(client, conf, "compression.level", client_tuning_adapt(client, "compression.level", level));
+    return client_set(client, conf, "compression.level",
+                      client_tuning_adapt(client, "compression.level", level));
 }
 
 static bool has_in_flight_limit(const struct client_config *config)
@@ -179,8 +180,9 @@ static bool settings_allow_idempotence(const struct client *client, const rd_kaf
     char text[CLIENT_SETTING_BYTES];
     for (size_t i = 0; i < ARRAY_SIZE(conflicts); i++)
         if (client_config_get(config, conflicts[i]) != NULL) return false;
-    if (has_in_flight_limit(config) && strtol(client_conf_setting(client, conf, "max.in.flight", text),
-                                              NULL, 10) > IDEMPOTENT_IN_FLIGHT_MAX)
+    if (has_in_flight_limit(config) &&
+        strtol(client_conf_setting(client, conf, "max.in.flight", text), NULL, 10) >
+            IDEMPOTENT_IN_FLIGHT_MAX)
         return false;
     /* The effective values also cover the names with the prefix "topic.". */
     return strcmp(client_conf_setting(client, conf, "request.required.acks", text), "-1") == 0 &&

@@ -152,15 +152,16 @@ static enum cli_exit check_supported(struct cli *cli, const struct client_config
     static const struct {
         const char *name, *built_in;
     } settings[] = {
-        {"security.providers", ""},
-        {"ssl.curves.list", ""},
-        {"ssl.engine.factory.class", "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"},
-        {"ssl.engine.id", ""},
-        {"ssl.engine.location", ""},
-        {"ssl.keymanager.algorithm", "PKIX,SunX509,NewSunX509"},
-        {"ssl.provider", "SunJSSE"},
-        {"ssl.providers", "default"},
-        {"ssl.sigalgs.list", ""},
+        {"security.providers",         ""                               },
+        {"ssl.curves.list",            ""                               },
+        {"ssl.engine.factory.class",
+         "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory" },
+        {"ssl.engine.id",              ""                               },
+        {"ssl.engine.location",        ""                               },
+        {"ssl.keymanager.algorithm",   "PKIX,SunX509,NewSunX509"        },
+        {"ssl.provider",               "SunJSSE"                        },
+        {"ssl.providers",              "default"                        },
+        {"ssl.sigalgs.list",           ""                               },
         {"ssl.trustmanager.algorithm", "PKIX,SunPKIX,SunX509,X509,X.509"},
     };
     for (size_t i = 0; i < ARRAY_SIZE(settings); i++) {

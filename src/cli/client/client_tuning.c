@@ -7,11 +7,11 @@
 #include "core/config.h"
 #include "text/view_text.h"
 
-#define HOUR_MS           3600000
-#define DAY_MS            86400000
+#define HOUR_MS             3600000
+#define DAY_MS              86400000
 #define DEFAULT_DELIVERY_MS 300000 /* The library's message.timeout.ms. */
-#define ASSIGNORS         "org.apache.kafka.clients.consumer."
-#define DEFAULT_ASSIGNORS "range,roundrobin"
+#define ASSIGNORS           "org.apache.kafka.clients.consumer."
+#define DEFAULT_ASSIGNORS   "range,roundrobin"
 
 /* Java accepts each value from `java_min` on, and the library those from `min` to `max`. */
 static const struct limit {
@@ -19,28 +19,28 @@ static const struct limit {
     int64_t java_min, min, max;
     const char *own_name; /* The library's, if that differs. */
 } limits[] = {
-    {"auto.commit.interval.ms", 0, 0, DAY_MS, NULL},
-    {"compression.lz4.level", 1, 1, 12, "compression.level"},
-    {"compression.zstd.level", -131072, -1, 12, "compression.level"},
-    {"connections.max.idle.ms", INT64_MIN, 0, INT32_MAX, NULL},
-    {"fetch.max.bytes", 0, 1000, INT32_MAX - 512, NULL},
-    {"fetch.max.wait.ms", 0, 0, 300000, "fetch.wait.max.ms"},
-    {"fetch.min.bytes", 0, 1, 100000000, NULL},
-    {"heartbeat.interval.ms", 0, 1, HOUR_MS, NULL},
-    {"linger.ms", 0, 0, 900000, NULL},
-    {"max.in.flight.requests.per.connection", 1, 1, 1000000, NULL},
-    {"max.partition.fetch.bytes", 0, 1, 1000000000, NULL},
-    {"max.poll.interval.ms", 1, 1, DAY_MS, NULL},
-    {"max.request.size", 0, 1000, 1000000000, "message.max.bytes"},
+    {"auto.commit.interval.ms",               0,         0,                      DAY_MS,          NULL               },
+    {"compression.lz4.level",                 1,         1,                      12,              "compression.level"},
+    {"compression.zstd.level",                -131072,   -1,                     12,              "compression.level"},
+    {"connections.max.idle.ms",               INT64_MIN, 0,                      INT32_MAX,       NULL               },
+    {"fetch.max.bytes",                       0,         1000,                   INT32_MAX - 512, NULL               },
+    {"fetch.max.wait.ms",                     0,         0,                      300000,          "fetch.wait.max.ms"},
+    {"fetch.min.bytes",                       0,         1,                      100000000,       NULL               },
+    {"heartbeat.interval.ms",                 0,         1,                      HOUR_MS,         NULL               },
+    {"linger.ms",                             0,         0,                      900000,          NULL               },
+    {"max.in.flight.requests.per.connection", 1,         1,                      1000000,         NULL               },
+    {"max.partition.fetch.bytes",             0,         1,                      1000000000,      NULL               },
+    {"max.poll.interval.ms",                  1,         1,                      DAY_MS,          NULL               },
+    {"max.request.size",                      0,         1000,                   1000000000,      "message.max.bytes"},
     /* Java refreshes metadata of this age, but the library forgets it. */
-    {"metadata.max.age.ms", 0, 3 * CLIENT_METADATA_MS, DAY_MS, NULL},
-    {"reconnect.backoff.max.ms", 0, 0, HOUR_MS, NULL},
-    {"reconnect.backoff.ms", 0, 0, HOUR_MS, NULL},
-    {"request.timeout.ms", 0, 1, 900000, NULL},
-    {"retry.backoff.ms", 0, 1, 300000, NULL},
-    {"session.timeout.ms", 1, 1, HOUR_MS, NULL},
-    {"socket.connection.setup.timeout.ms", 0, 1000, INT32_MAX, NULL},
-    {"transaction.timeout.ms", 0, 1000, INT32_MAX, NULL},
+    {"metadata.max.age.ms",                   0,         3 * CLIENT_METADATA_MS, DAY_MS,          NULL               },
+    {"reconnect.backoff.max.ms",              0,         0,                      HOUR_MS,         NULL               },
+    {"reconnect.backoff.ms",                  0,         0,                      HOUR_MS,         NULL               },
+    {"request.timeout.ms",                    0,         1,                      900000,          NULL               },
+    {"retry.backoff.ms",                      0,         1,                      300000,          NULL               },
+    {"session.timeout.ms",                    1,         1,                      HOUR_MS,         NULL               },
+    {"socket.connection.setup.timeout.ms",    0,         1000,                   INT32_MAX,       NULL               },
+    {"transaction.timeout.ms",                0,         1000,                   INT32_MAX,       NULL               },
 };
 
 static const char *replace(struct client *client,
@@ -152,7 +152,8 @@ void client_tuning_reconcile(struct client *client, rd_kafka_type_t type, rd_kaf
         if (linger_ms >= DEFAULT_DELIVERY_MS &&
             client_config_get(config, "delivery.timeout.ms") == NULL &&
             client_config_get(config, "message.timeout.ms") == NULL)
-            change(client, conf, "message.timeout.ms", linger_ms + DEFAULT_DELIVERY_MS, "linger.ms");
+            change(client, conf, "message.timeout.ms", linger_ms + DEFAULT_DELIVERY_MS,
+                   "linger.ms");
         return;
     }
     /* A shorter session could be below the broker's minimum. */

@@ -38,13 +38,37 @@ enum field {
     FIELD_COUNT = VALUE_NOTES + NOTE_COUNT
 };
 
-static const char *const field_names[FIELD_COUNT] = {
-    "name",          "nameBase64",      "value",       "valueBase64",   "key",
-    "keyBase64",     "headers",         "partition",   "timestamp",     "topic",
-    "offset",        "payload",         "ts",          "tstype",        "broker",
-    "keyDecoded",    "valueDecoded",    "keySchemaId", "keySchemaGuid", "keyFormat",
-    "keySchemaName", "keyError",        "keyWarning", "keyDecodedHash", "valueSchemaId", "valueSchemaGuid",
-    "valueFormat",   "valueSchemaName", "valueError",  "valueWarning", "valueDecodedHash"};
+static const char *const field_names[FIELD_COUNT] = {"name",
+                                                     "nameBase64",
+                                                     "value",
+                                                     "valueBase64",
+                                                     "key",
+                                                     "keyBase64",
+                                                     "headers",
+                                                     "partition",
+                                                     "timestamp",
+                                                     "topic",
+                                                     "offset",
+                                                     "payload",
+                                                     "ts",
+                                                     "tstype",
+                                                     "broker",
+                                                     "keyDecoded",
+                                                     "valueDecoded",
+                                                     "keySchemaId",
+                                                     "keySchemaGuid",
+                                                     "keyFormat",
+                                                     "keySchemaName",
+                                                     "keyError",
+                                                     "keyWarning",
+                                                     "keyDecodedHash",
+                                                     "valueSchemaId",
+                                                     "valueSchemaGuid",
+                                                     "valueFormat",
+                                                     "valueSchemaName",
+                                                     "valueError",
+                                                     "valueWarning",
+                                                     "valueDecodedHash"};
 
 struct fields {
     struct json_scan_value values[FIELD_COUNT];

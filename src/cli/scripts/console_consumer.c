@@ -63,7 +63,8 @@ static int pass_start(struct script *script, const char *reset, bool has_group)
     struct view duration = view_of_string(reset);
     int64_t duration_ms;
     if (script_has(script, "offset")) return CLI_OK;
-    if (reset == NULL || (script_has(script, "partition") && !script_has(script, "from-beginning"))) {
+    if (reset == NULL ||
+        (script_has(script, "partition") && !script_has(script, "from-beginning"))) {
         script_pass(script, "--from=latest");
     } else if (strcmp(reset, "earliest") == 0 || strcmp(reset, "latest") == 0) {
         script_pass(script, "--from=%s", reset);
@@ -92,8 +93,9 @@ static int pass_settings(struct script *script)
                         "--group and the property group.id name different groups");
     const struct property *in_file = properties_find(&config->file, VIEW("group.id"));
     if (in_file != NULL && !view_is(in_file->value, configured))
-        return cli_fail(script->cli, CLI_USAGE,
-                        "the file and --command-property name different groups; remove one group.id");
+        return cli_fail(
+            script->cli, CLI_USAGE,
+            "the file and --command-property name different groups; remove one group.id");
     if (script_has(script, "from-beginning") && reset != NULL && strcmp(reset, "earliest") != 0)
         return cli_fail(script->cli, CLI_USAGE,
                         "--from-beginning cannot be used with auto.offset.reset=%s", reset);

@@ -96,8 +96,9 @@ static bool send_record(struct console_producer *p, struct view line)
         return false;
     struct produce_record record = {.key = bytes_of(unless_marker(p, key)),
                                     .value = bytes_of(unless_marker(p, line))};
-    record.partition = record.key.ptr == NULL || p->round_robin || p->ignores_keys ? sticky_partition(p, line.size)
-                                                                : RD_KAFKA_PARTITION_UA;
+    record.partition = record.key.ptr == NULL || p->round_robin || p->ignores_keys
+                           ? sticky_partition(p, line.size)
+                           : RD_KAFKA_PARTITION_UA;
     if (!produce_send(&p->produce, &record)) return false;
     if (p->sync) produce_drain(&p->produce);
     return p->produce.failed == 0;
@@ -132,7 +133,8 @@ static bool check_separators(const struct console_producer *p)
         for (size_t j = 0; j < i; j++)
             equal |= !texts[i].null && view_equal(texts[i], texts[j]);
     if (equal)
-        problem = "headers.delimiter, headers.separator, headers.key.separator and null.marker must differ, and so must key.separator and null.marker";
+        problem =
+            "headers.delimiter, headers.separator, headers.key.separator and null.marker must differ, and so must key.separator and null.marker";
     if (p->key_separator.size == 0 || p->headers_delimiter.size == 0 ||
         p->headers_separator.size == 0 || p->header_key_separator.size == 0)
         problem = "a separator is empty; put it in quotes";
@@ -145,15 +147,14 @@ static bool read_format(struct script *script, struct console_producer *p)
     struct properties all = {0};
     /* As in Kafka, --topic overrides the file, and a property overrides --topic. */
     if (!script_properties(script, "reader-config", NULL, &all) ||
-        properties_set(&all, VIEW("topic"), view_of_string(script_value(script, "topic")), &script->arena) != PROPERTIES_OK ||
+        properties_set(&all, VIEW("topic"), view_of_string(script_value(script, "topic")),
+                       &script->arena) != PROPERTIES_OK ||
         !script_properties(script, NULL, "reader-property", &all))
         return false;
     script_warn_about_unknown(
         script, &all,
         "parse.key,key.separator,parse.headers,headers.delimiter,headers.separator,headers.key.separator,ignore.error,null.marker,topic");
-    script_pass(
-        script, "--topic=%s",
-        script_string(script, script_property(&all, "topic", "")));
+    script_pass(script, "--topic=%s", script_string(script, script_property(&all, "topic", "")));
     p->parse_key = script_property_is_true(&all, "parse.key", false);
     p->parse_headers = script_property_is_true(&all, "parse.headers", false);
     p->ignore_error = script_property_is_true(&all, "ignore.error", false);
@@ -207,7 +208,8 @@ static int run(struct script *script)
                                  .sticky_index = (uint32_t)getpid()};
     const char *codec = script_value(script, "compression-codec");
     int64_t timeout_ms = (int64_t)SCRIPT_TIMEOUT_S * 1000;
-    if (!script_requires(script, "topic") || !script_excludes(script, "producer.config", "command-config") || !read_format(script, &p) ||
+    if (!script_requires(script, "topic") ||
+        !script_excludes(script, "producer.config", "command-config") || !read_format(script, &p) ||
         !script_integer(script, "max-block-ms", (struct cli_range){0, INT64_MAX}, &timeout_ms))
         return CLI_USAGE;
     if (codec != NULL) script_pass(script, "--compression=%s", *codec != '\0' ? codec : "gzip");

@@ -99,7 +99,9 @@ static int run(struct script *script)
         !script_excludes(script, "topic-partitions", "partitions"))
         return CLI_USAGE;
     if (script_has(script, "partitions") && strchr(script_value(script, "partitions"), '-') != NULL)
-        return cli_fail(script->cli, CLI_USAGE, "--partitions takes numbers such as 0,1; for a range, use --topic-partitions TOPIC:FIRST-END");
+        return cli_fail(
+            script->cli, CLI_USAGE,
+            "--partitions takes numbers such as 0,1; for a range, use --topic-partitions TOPIC:FIRST-END");
     if (script_has(script, "offsets")) cli_warn(script->cli, "--offsets has no effect");
     if (script_has(script, "max-wait-ms")) cli_warn(script->cli, "--max-wait-ms has no effect");
     return script_connect(script, NULL, print_offsets);

@@ -206,7 +206,8 @@ static int reset_groups(struct script *script, struct selection groups)
     struct group_reset reset;
     int code = (int)group_reset_read(script->cli, &reset);
     if (code == CLI_OK && script_has(script, "by-duration") && reset.number <= 0)
-        code = cli_fail(script->cli, CLI_USAGE, "--by-duration reaches back before 1970; use --to-earliest");
+        code = cli_fail(script->cli, CLI_USAGE,
+                        "--by-duration reaches back before 1970; use --to-earliest");
     for (size_t i = 0; code == CLI_OK && i < groups.count; i++)
         code = plan_reset(script, &groups.items[i], reset);
     if (code != CLI_OK) return code;
@@ -318,7 +319,9 @@ static bool check_offset_options(struct script *script)
         return false;
     }
     if (time != NULL && !is_kafka_time(time)) {
-        (void)cli_fail(script->cli, CLI_USAGE, "--to-datetime takes a time such as 2026-11-30T10:00:00.000, not \"%s\"", time);
+        (void)cli_fail(script->cli, CLI_USAGE,
+                       "--to-datetime takes a time such as 2026-11-30T10:00:00.000, not \"%s\"",
+                       time);
         return false;
     }
     struct cli_range any = {INT64_MIN, INT64_MAX};

@@ -79,7 +79,8 @@ static bool read_topic(struct script *script, topics_creation *out)
     SCRIPT_LIST(script, out->configs.items, configs.count);
     for (uint32_t i = 0; i < configs.count; i++) {
         if (view_contains(configs.items[i].value, "=")) {
-            (void)cli_fail(script->cli, CLI_USAGE, "--config takes one NAME=VALUE; repeat the option for each config");
+            (void)cli_fail(script->cli, CLI_USAGE,
+                           "--config takes one NAME=VALUE; repeat the option for each config");
             return false;
         }
         out->configs.items[i].name = configs.items[i].name;
@@ -234,7 +235,7 @@ static const struct script_option options[] = {
     {"config",                      SCRIPT_VALUES,  "create,alter",          NULL                                      },
     {"if-not-exists",               SCRIPT_FLAG,    "create",                NULL                                      },
     {"if-exists",                   SCRIPT_FLAG,    "describe,alter,delete", NULL                                      },
-    {"exclude-internal",            SCRIPT_FLAG,    "list,describe",  NULL                                      },
+    {"exclude-internal",            SCRIPT_FLAG,    "list,describe",         NULL                                      },
     {"topics-with-overrides",       SCRIPT_FLAG,    "describe",              NULL                                      },
     {"under-replicated-partitions", SCRIPT_FLAG,    "describe",              NULL                                      },
     {"unavailable-partitions",      SCRIPT_FLAG,    "describe",              NULL                                      },

@@ -45,7 +45,7 @@ def test_a_topic_is_kept_after_an_unfinished_backup(archive, source, target, opt
         process.terminate()
         process.communicate()
     assert list(archive.glob("manifests/*.checkpoint"))
-    backup(archive, source, "-t", "nothing")
+    backup(archive, source, "-t", "nothing*")
     prune_to_one_point(archive)
     assert ("unfinished backup" in restore(archive, target, "--rename", "*=kept-*")) == (not options)
     assert consumed(target, f"kept-{topic}")[0] == (0, b"first")
@@ -61,7 +61,7 @@ def test_a_kept_table_can_have_missed_tombstones(archive, source):
     backup(archive, source, "-t", "stale")
     write(source, "stale", None, key=b"gone")
     until(lambda: write(source, "stale", b"v") and log(source, "stale")[0].first > 1, "the tombstone's removal")
-    backup(archive, source, "-t", "nothing")
+    backup(archive, source, "-t", "nothing*")
     assert "delete.retention.ms" in backup(archive, source, "-t", "stale")["warnings"]
 
 

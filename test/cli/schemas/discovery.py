@@ -91,7 +91,7 @@ def test_discovery_changes_no_record() -> None:
             errors = commands.run("produce", edited, "--format", "json", data=text, code=1)[1]
             assert f'"{field}Decoded"' in errors and f"--{field}-schema" in errors and f"del(.{field}Decoded)" in errors, errors
         assert commands.stored(edited) == []
-        assert decoded[0]["valueDecodedHash"] == "PINNED", "saved lines must keep their hash"
+        assert decoded[0]["valueDecodedHash"] == "f6f2284d8767c27e", "saved lines must keep their hash"
         # Another program may reorder the members, and spell a number in its own way.
         rewritten = dict(reversed((order | {"id": float(order["id"])}).items()))
         for record in plain[0], decoded[0] | {"valueDecoded": rewritten}:
