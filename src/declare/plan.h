@@ -2,6 +2,7 @@
  * plan is in the client's arena. */
 #pragma once
 
+#include "admin/tasks/retention_loss.h"
 #include "declare/apply.h"
 
 enum declare_action {
@@ -24,7 +25,9 @@ struct declare_change {
     struct view name;
     DECLARE_LIST(struct declare_property) properties;
     const char *reason; /* Of DECLARE_KEEP. */
-    const void *item;   /* Private. */
+    /* Of the last change of a topic: what all of them do to its retention. Or NULL. */
+    const struct retention_loss *retention;
+    const void *item; /* Private. */
 };
 
 struct declare_plan {
@@ -36,6 +39,7 @@ struct declare_plan {
     enum declare_result result;
     DECLARE_LIST(struct declare_change) changes;
     uint32_t counts[DECLARE_ACTIONS];
+    uint32_t loss_count; /* Topics whose new configs would delete records. */
 
     /* Private. */
     struct arena *arena;

@@ -357,14 +357,6 @@ static void check_replicas(struct declare_plan *plan,
             name, topic->replicas, replicas);
 }
 
-/* Whether the config keeps records that the cluster's default for it may delete. */
-static bool retains_records(const configs_entry *entry)
-{
-    if (view_is(entry->name, "cleanup.policy"))
-        return !config_list_has(entry->value, VIEW("delete"));
-    return view_is(entry->name, "retention.ms") || view_is(entry->name, "retention.bytes");
-}
-
 static void plan_configs(struct declare_plan *plan,
                          const struct declare_topic *topic,
                          const struct topics_result *found)
@@ -390,11 +382,6 @@ static void plan_configs(struct declare_plan *plan,
         show(plan, topic, reason == NULL ? DECLARE_UNSET : DECLARE_KEEP, reason,
              (struct declare_property){entry->name, entry->value, VIEW_NULL});
         if (reason != NULL) continue;
-        if (retains_records(entry))
-            declare_notice(
-                plan, topic->place,
-                "without its own %.*s, topic \"%s\" may lose records to the cluster's retention; to keep the config, declare it",
-                VIEW_ARG(entry->name), view_string(topic->name));
         if (topic->empty_config.line > 0)
             declare_refuse_empty(
                 plan, &(struct declare_gap){topic->empty_config, "\"config\" is empty", 0});
@@ -405,6 +392,27 @@ static void plan_configs(struct declare_plan *plan,
         *DECLARE_ADD(plan->arena, plan->topic_requests->alterations) =
             (topics_alteration){CONFIGS_TOPIC, topic->name, .configs.items = changes.items,
                                 .configs.count = (int32_t)changes.count};
+}
+
+/* The changes of a topic are next to each other, and in the order of the alterations. */
+static void plan_retention(struct declare_plan *plan)
+{
+    DECLARE_LIST(struct retention_loss) losses = {0};
+    declare_foreach (alteration, plan->topic_requests->alterations)
+        *DECLARE_ADD(plan->arena, losses) =
+            (struct retention_loss){alteration->resource_name, alteration->configs.items,
+                                    .change_count = alteration->configs.count};
+    if (losses.count == 0 ||
+        !declare_responded(plan, retention_loss_of_topics(plan->talk, losses.items, losses.count)))
+        return;
+    for (uint32_t i = plan->changes.count; i-- > 0 && losses.count > 0;) {
+        struct declare_change *change = &plan->changes.items[i];
+        const struct retention_loss *loss = &losses.items[losses.count - 1];
+        if (change->action == DECLARE_KEEP || !view_equal(change->name, loss->topic)) continue;
+        if (loss->text.size > 0) change->retention = loss;
+        plan->loss_count += loss->records != 0;
+        losses.count--;
+    }
 }
 
 static void plan_declared(struct declare_plan *plan,
@@ -498,6 +506,7 @@ void declare_plan_topics(struct declare_plan *plan)
     plan_missing(plan);
     if (declare_is_ok(plan)) plan_existing(plan);
     if (!plan->is_verification) send_updates(plan, TOPICS_VALIDATE);
+    if (!plan->is_verification && declare_is_ok(plan)) plan_retention(plan);
     if (plan->topic_requests->lowered > 0 && declare_is_ok(plan))
         declare_notice(plan, DECLARE_NO_PLACE,
                        "the declared replication factors and min.insync.replicas are lowered to %d",

@@ -43,6 +43,18 @@ function valueOf(config) {
   return h("span", "", shown(config, config.value), unit && h("span", "muted", ` (${unit})`));
 }
 
+/** The input for a new value, and a line with the old and the new one in a larger unit. @param {Message} config */
+function valueField(config) {
+  const input = field("Value", "value", { value: config.value ?? "", type: config.isSensitive ? "password" : "text" });
+  const words = h("p", "muted");
+  const from = readable(config.name, config.value ?? "") || config.value;
+  input.oninput = ({ target }) => {
+    const to = !config.isSensitive && target instanceof HTMLInputElement && readable(config.name, target.value.trim());
+    words.textContent = to ? `From ${from ?? "no value"} to ${to}` : "";
+  };
+  return [input, words];
+}
+
 /** The source, and the broker's setting if the value is inherited from one with another name. @param {Message} config */
 function sourceOf(config) {
   const [source, origin] = [sourceName(config.configSource), config.synonyms[0]?.name ?? config.name];
@@ -57,15 +69,13 @@ function precedence(config) {
     ["Value", (s) => shown(config, s.value)]], "") : "";
 }
 
-/** What the cluster loses with the topic's records, or by a change of its config; "" for an ordinary topic.
- * @param {string} topic @param {Message} change @returns {Promise<string>} */
-const lossOf = async (topic, change = {}) => (await task("topic-loss", { topic, ...change })).result.loss;
-
-/** Gets a warning if the cluster needs the topic. @param {string} topic */
-export function lossNotice(topic) {
+/** Gets a warning if the cluster needs the topic, or if deleting the topic leaves set-aside records.
+ * @param {string} topic @param {Message} input */
+export function lossNotice(topic, input = {}) {
   const element = h("div");
-  lossOf(topic).then((loss) => loss && element.append(notice(`The cluster needs ${topic}. Without its records, ${loss}.`, "warn")),
-    (error) => element.append(notice(error)));
+  task("topic-loss", { topic, ...input }).then(({ result: { loss }, errors }) => element.append(
+    loss ? notice(`The cluster needs ${topic}. Without its records, ${loss}.`, "warn") : "", errors ? notice(errors, "warn") : ""),
+  (error) => element.append(notice(error)));
   return element;
 }
 
@@ -78,7 +88,7 @@ export function configs(page, kind, resourceName, refused) {
     { resources: [{ ...resource, configurationKeys }], includeSynonyms: true, includeDocumentation: true }, broker)).results[0]).configs;
   /** @param {Message} config */
   const edit = (config) => dialog(config.name, h("p", "muted", config.documentation ?? ""), precedence(config), form([
-    field("Value", "value", { value: config.value ?? "", type: config.isSensitive ? "password" : "text" }),
+    ...valueField(config),
     kind === "Broker" ? field("As the default of all brokers", "all", { type: "checkbox", checked: sourceName(config.configSource) === "Cluster" }) : "",
     field("Remove the override instead", "unset", { type: "checkbox" }),
   ], "Save", async ({ value, all, unset }) => {
@@ -89,10 +99,16 @@ export function configs(page, kind, resourceName, refused) {
       await propagated(async () => JSON.stringify(await describe([config.name])) !== JSON.stringify([config]));
       refresh();
     };
-    const loss = kind === "Topic" && await lossOf(resourceName, { config: config.name, value, unset: Boolean(unset) });
-    if (!loss) return save();
-    return dialog("Change an internal topic", notice(`With this change, ${resourceName} can delete its records. Then ${loss}.`, "warn"),
-      confirmation(resourceName, "Save", save));
+    if (kind === "Group" || config.isSensitive) return save();
+    const input = { config: config.name, value, unset: Boolean(unset) };
+    const loss = kind === "Topic" && (await task("topic-loss", { topic: resourceName, ...input })).result.loss;
+    /** @type {Message[]} */
+    const topics = (await task("plan-config", { ...input, ...(kind === "Topic" ? { topic: resourceName } : { broker: all ? -1 : broker }) })).result;
+    if (!loss && !topics.length) return save();
+    return dialog(topics.length ? "Delete records" : "Change an internal topic",
+      ...topics.map((entry) => notice(`${entry.topic}: ${entry.loss}.`, "warn")),
+      loss ? notice(`With this change, ${resourceName} can delete its records. Then ${loss}.`, "warn") : "",
+      confirmation(kind === "Topic" ? resourceName : "delete", "Save", save));
   }));
   return section(page, "Settings", async () => h("div", "", refused && h("p", "muted", refused), table(await describe(null), [
     ["Name", (c) => c.name, (c) => h("span", { title: c.documentation ?? "" }, c.name)], ["Value", (c) => shown(c, c.value), valueOf],

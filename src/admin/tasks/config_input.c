@@ -7,6 +7,7 @@
 
 #include "core/join.h"
 #include "text/nearest.h"
+#include "text/view_text.h"
 
 #define DAY_MS 86400000LL
 
@@ -16,15 +17,15 @@ struct unit {
 };
 
 static const struct unit time_units[] = {
-    {"ms",                   1           },
-    {"s,sec,second,seconds", 1000        },
-    {"m,min,minute,minutes", 60000       },
-    {"h,hour,hours",         3600000     },
-    {"d,day,days",           DAY_MS      },
-    {"w,week,weeks",         7 * DAY_MS  },
-    {"mo,month,months",      30 * DAY_MS },
-    {"y,year,years",         365 * DAY_MS},
-    {NULL,                   0           },
+    {"ms,millisecond,milliseconds", 1           },
+    {"s,sec,second,seconds",        1000        },
+    {"m,min,minute,minutes",        60000       },
+    {"h,hour,hours",                3600000     },
+    {"d,day,days",                  DAY_MS      },
+    {"w,week,weeks",                7 * DAY_MS  },
+    {"mo,month,months",             30 * DAY_MS },
+    {"y,year,years",                365 * DAY_MS},
+    {NULL,                          0           },
 };
 
 /* A bare K, M or G is missing on purpose: it is binary for the JVM, and decimal for Kubernetes. */
@@ -83,6 +84,23 @@ static bool parse_quantity(const struct unit *units, struct view text, int64_t *
 bool config_input_duration(struct view text, int64_t *out_ms)
 {
     return parse_quantity(time_units, text, out_ms);
+}
+
+struct view config_input_duration_words(int64_t duration_ms, struct arena *arena)
+{
+    struct view text = VIEW_EMPTY;
+    int used = 0;
+    for (size_t i = ARRAY_SIZE(time_units) - 1; i-- > 0 && used < 2;) {
+        const struct unit *unit = &time_units[i];
+        int64_t count = duration_ms / unit->factor;
+        if (unit->factor > DAY_MS || (count == 0 && (i > 0 || used > 0))) continue;
+        const char *plural = strrchr(unit->spellings, ',') + 1;
+        text = view_format(arena, "%.*s%s%lld %.*s", VIEW_ARG(text), used > 0 ? " and " : "",
+                           (long long)count, (int)strlen(plural) - (count == 1), plural);
+        duration_ms %= unit->factor;
+        used++;
+    }
+    return text;
 }
 
 /* NULL: the config is unknown, or takes no units. */

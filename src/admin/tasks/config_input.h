@@ -9,6 +9,9 @@
 /* Parses "500ms", "7d", "1h30m" or "2 weeks". False: no unit, or more than INT64_MAX ms. */
 MUST_USE bool config_input_duration(struct view text, int64_t *out_ms);
 
+/* The reverse, in the two largest units up to days: "30 days", "10 minutes and 4 seconds". */
+struct view config_input_duration_words(int64_t duration_ms, struct arena *arena);
+
 /* The value to send to a broker. For a known config in milliseconds or bytes, "7d" or "1GiB"
  * becomes a plain number in the arena. In every other case the result is `value` itself. */
 struct view config_input_value(enum config_scope scope,

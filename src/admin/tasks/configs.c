@@ -8,13 +8,6 @@
 #include "gen/describe_configs_request.h"
 #include "gen/incremental_alter_configs_response.h"
 
-enum source {
-    SOURCE_TOPIC = 1,
-    SOURCE_BROKER = 2,
-    SOURCE_BROKER_DEFAULT = 3,
-    SOURCE_GROUP = 8,
-};
-
 const char *configs_source_name(const configs_entry *entry)
 {
     static const char *const names[] = {"UNKNOWN",
@@ -32,9 +25,10 @@ const char *configs_source_name(const configs_entry *entry)
 
 bool configs_is_override(struct configs_resource resource, const configs_entry *entry)
 {
-    if (resource.type == CONFIGS_TOPIC) return entry->config_source == SOURCE_TOPIC;
-    if (resource.type == CONFIGS_GROUP) return entry->config_source == SOURCE_GROUP;
-    return entry->config_source == (*resource.name == '\0' ? SOURCE_BROKER_DEFAULT : SOURCE_BROKER);
+    if (resource.type == CONFIGS_TOPIC) return entry->config_source == CONFIGS_SOURCE_TOPIC;
+    if (resource.type == CONFIGS_GROUP) return entry->config_source == CONFIGS_SOURCE_GROUP;
+    return entry->config_source ==
+           (*resource.name == '\0' ? CONFIGS_SOURCE_BROKER_DEFAULT : CONFIGS_SOURCE_BROKER);
 }
 
 static void name_resource(struct configs_resource resource,

@@ -14,6 +14,12 @@ enum configs_type {
     CONFIGS_GROUP = 32
 };
 enum configs_operation { CONFIGS_SET = 0, CONFIGS_DELETE = 1 };
+enum configs_source {
+    CONFIGS_SOURCE_TOPIC = 1,
+    CONFIGS_SOURCE_BROKER = 2,
+    CONFIGS_SOURCE_BROKER_DEFAULT = 3,
+    CONFIGS_SOURCE_GROUP = 8,
+};
 
 typedef struct describe_configs_response_describe_configs_resource_result configs_entry;
 typedef struct incremental_alter_configs_request_alterable_config configs_change;

@@ -21,6 +21,7 @@
 #include "gen/update_features_response.h"
 #include "sys/clock.h"
 #include "text/json_writer.h"
+#include "text/view_text.h"
 
 #define RETRY_US         200000
 #define OPERATION_DELETE 1 /* Of IncrementalAlterConfigs. */
@@ -350,6 +351,22 @@ static void warn_if_unprotected(struct talk *talk, int32_t broker, struct view v
                 (int)entry.size, (const char *)entry.data);
 }
 
+/* Returns an enum cli_exit. */
+static int confirm_retention(struct change *change)
+{
+    struct cli *cli = change->talk.cli;
+    struct retention_losses losses;
+    if (!retention_loss_of_defaults(&change->talk, change->id, change->configs, cli->word_count,
+                                    &losses))
+        return CLI_FAILED;
+    if (losses.text.size > 0 && !cli_has(cli, "json"))
+        out_format(&cli->out, "for topics without a value of their own, %.*s\n",
+                   VIEW_ARG(losses.text));
+    for (uint32_t i = 0; i < losses.count; i++)
+        config_options_show_loss(cli, &losses.items[i]);
+    return losses.count > 0 ? config_options_confirm_loss(cli) : CLI_OK;
+}
+
 /* A negative id selects the defaults. A broker validates its own configs, so it gets the request.
  */
 static int set_configs(struct change *change)
@@ -366,6 +383,8 @@ static int set_configs(struct change *change)
     for (int i = 0; i < talk->cli->word_count; i++)
         if (view_is(change->configs[i].name, PROTECTED_TOPICS) && change->configs[i].value.size > 0)
             warn_if_unprotected(talk, change->id, change->configs[i].value);
+    int code = confirm_retention(change);
+    if (code != CLI_OK) return code;
     struct incremental_alter_configs_request_alter_configs_resource resource = {
         .resource_type = IMAGE_RESOURCE_BROKER,
         .resource_name = view_of_string(name),
@@ -454,6 +473,7 @@ static const struct cli_option unregister_options[] = {
 static const struct cli_option set_options[] = {
     CLI_OPTION("broker", 0, "ID", "Only for this broker; required for keystores and listeners."),
     CLI_FLAG("unset", 0, "Remove these dynamic configs; the arguments are names."),
+    CLI_FLAG("yes", 'y', "Do not ask before deleting records."),
     TALK_OPTIONS,
     CLI_OPTIONS_END,
 };
@@ -520,7 +540,9 @@ const struct cli_command command_cluster_set = {
     .name = "cluster set",
     .summary = "set dynamic configs for all brokers, or for one",
     .arguments = "NAME=VALUE... | --unset NAME... [--broker ID] [-b HOST:PORT]",
-    .about = "The values override server.properties, and are overridden by topic configs.",
+    .about =
+        "The values override server.properties, and are overridden by topic configs.\n\n"
+        "If a new retention or cleanup policy would delete stored records, the command says how many and asks first; a script needs --yes.",
     .options = set_options,
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,

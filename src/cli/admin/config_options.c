@@ -1,6 +1,8 @@
 /* config_options.c - see config_options.h. */
 #include "cli/admin/config_options.h"
 
+#include "text/view_text.h"
+
 /* The existing change of this config, or a new one without a name. */
 static configs_change *slot_for(struct config_options *options, struct view name)
 {
@@ -47,6 +49,20 @@ void config_options_hint(struct cli *cli,
         struct view hint = config_input_hint(scope, changes[i].name, changes[i].value, &cli->lists);
         if (!hint.null) cli_hint(cli, "%.*s", (int)hint.size, (const char *)hint.data);
     }
+}
+
+void config_options_show_loss(struct cli *cli, const struct retention_loss *loss)
+{
+    if (loss->records != 0) {
+        cli_warn(cli, "topic \"%.*s\": %.*s", VIEW_ARG(loss->topic), VIEW_ARG(loss->text));
+    } else if (loss->text.size > 0 && !cli_has(cli, "json")) {
+        out_format(&cli->out, "%.*s\n", VIEW_ARG(loss->text));
+    }
+}
+
+int config_options_confirm_loss(struct cli *cli)
+{
+    return (int)cli_confirm(cli, "Make the change, and lose these records?");
 }
 
 static bool has_config(const struct configs *configs, struct view name)

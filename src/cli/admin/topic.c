@@ -149,17 +149,23 @@ static bool may_delete(struct talk *talk, const struct view *names, int32_t coun
     return !warned || is_confirmed(talk->cli);
 }
 
-static bool may_alter(struct talk *talk,
-                      const topic_metadata *topic,
-                      const struct topic_options *options)
+/* Returns an enum cli_exit. */
+static int confirm_alteration(struct talk *talk,
+                              const topic_metadata *topic,
+                              const struct topic_options *options)
 {
     struct cli *cli = talk->cli;
+    struct retention_loss loss = {topic->name, options->configs.items,
+                                  .change_count = options->configs.count};
     struct view registry = topic_guard_registry_topic(talk);
+    if (!retention_loss_of_topics(talk, &loss, 1)) return CLI_FAILED;
+    config_options_show_loss(cli, &loss);
     bool warned = warn_of_configs(cli, cli->words[0], registry, &options->configs);
     if (options->partitions > topic->partitions.count)
         warned |= warn_of_loss(cli, cli->words[0], "with more partitions",
                                topic_guard_growth_loss(topic->name, registry));
-    return !warned || is_confirmed(cli);
+    if (loss.records != 0) return config_options_confirm_loss(cli);
+    return !warned || is_confirmed(cli) ? CLI_OK : CLI_FAILED;
 }
 
 /* ---- create ---------------------------------------------------------------------------------- */
@@ -375,8 +381,9 @@ static int alter_topic(struct talk *talk, void *context)
     struct topic_options *options = context;
     struct configs_resource resource = {CONFIGS_TOPIC, talk->cli->words[0]};
     const topic_metadata *topic = talk_topic(talk, resource.name);
+    int code = topic != NULL ? confirm_alteration(talk, topic, options) : CLI_FAILED;
+    if (code != CLI_OK) return code;
     bool done =
-        topic != NULL && may_alter(talk, topic, options) &&
         (options->configs.count == 0 || config_options_apply(talk, resource, &options->configs)) &&
         (options->partitions < 0 ||
          add_partitions(talk, topic->name, (int32_t)options->partitions));
@@ -399,8 +406,6 @@ static int run_alter(struct cli *cli)
 
 /* ---- the tables ------------------------------------------------------------------------------ */
 
-#define YES_OPTION CLI_FLAG("yes", 'y', "Do not ask before harming an internal topic.")
-
 static const struct cli_option create_options[] = {
     CLI_OPTION("partitions",
                'p',
@@ -412,7 +417,7 @@ static const struct cli_option create_options[] = {
                "Replication factor (default: the broker's default.replication.factor)."),
     CLI_OPTION("config", 'c', "NAME=VALUE", "A topic config; may be repeated."),
     CLI_FLAG("if-not-exists", 0, "Succeed if the topic already exists."),
-    YES_OPTION,
+    CLI_FLAG("yes", 'y', "Do not ask before harming an internal topic."),
     TALK_OPTIONS,
     CLI_OPTIONS_END,
 };
@@ -464,7 +469,7 @@ static const struct cli_option alter_options[] = {
                "Increase the partition count to N; it cannot be decreased."),
     CLI_OPTION("config", 'c', "NAME=VALUE", "Set a topic config; may be repeated."),
     CLI_OPTION("unset", 'u', "NAME", "Reset a topic config to its default; may be repeated."),
-    YES_OPTION,
+    CLI_FLAG("yes", 'y', "Do not ask before deleting records, or harming an internal topic."),
     TALK_OPTIONS,
     CLI_OPTIONS_END,
 };
@@ -474,12 +479,14 @@ const struct cli_command command_topic_alter = {
     .name = "topic alter",
     .summary = "change a topic's configs or add partitions",
     .arguments = "TOPIC [--partitions N] [--config NAME=VALUE]... [--unset NAME]... [-b HOST:PORT]",
+    .about =
+        "If a new retention or cleanup policy would delete stored records, the command says how many and asks first; a script needs --yes.",
     .options = alter_options,
     .words_min = 1,
     .words_max = 1,
     .run = run_alter,
     .examples = "# Keep records for one day.\n"
-                "dohle topic alter orders --config retention.ms=86400000\n"
+                "dohle topic alter orders --config retention.ms=1d\n"
                 "# Grow the topic to six partitions.\n"
                 "dohle topic alter orders --partitions 6",
 };

@@ -1,6 +1,7 @@
 /* apply.c - `dohle apply`. */
 #include "cli/declare/options.h"
 #include "declare/plan.h"
+#include "text/view_text.h"
 
 #define EXIT_DRIFT 3
 
@@ -13,8 +14,11 @@ static void print_json(struct out *out, const struct declare_change *change)
     struct json_writer w = {.out = out};
     JSON_PUT(&w, JSON_OBJECT(NULL), JSON_TEXT("action", actions[change->action]),
              JSON_TEXT("kind", kinds[change->kind]), JSON_STRING("name", change->name),
-             JSON_IF(change->reason != NULL, JSON_TEXT("reason", change->reason)),
-             JSON_ARRAY("properties"));
+             JSON_IF(change->reason != NULL, JSON_TEXT("reason", change->reason)));
+    if (change->retention != NULL && change->retention->records != 0)
+        JSON_PUT(&w, JSON_STRING("loss", change->retention->text),
+                 JSON_INT_OR_NULL("lostRecords", change->retention->records));
+    JSON_PUT(&w, JSON_ARRAY("properties"));
     for (uint32_t i = 0; i < change->properties.count; i++) {
         const struct declare_property *property = &change->properties.items[i];
         JSON_ELEMENT(&w, JSON_STRING("name", property->name), JSON_NULLABLE("from", property->from),
@@ -38,6 +42,9 @@ static void print_text(struct out *out, const struct declare_change *change)
     }
     if (change->reason != NULL) out_format(out, " (%s)", change->reason);
     out_char(out, '\n');
+    if (change->retention != NULL)
+        out_format(out, "       %s%.*s\n", change->retention->records != 0 ? "warning: " : "",
+                   VIEW_ARG(change->retention->text));
 }
 
 static bool executes(const struct cli *cli)
@@ -48,7 +55,9 @@ static bool executes(const struct cli *cli)
 static int execute(struct cli *cli, struct declare_plan *plan)
 {
     int code = cli_flush(cli);
-    if (code == CLI_OK && plan->counts[DECLARE_DELETE] + plan->counts[DECLARE_UNSET] > 0)
+    if (code == CLI_OK && plan->loss_count > 0)
+        code = cli_confirm(cli, "Make these changes, and lose the records?");
+    else if (code == CLI_OK && plan->counts[DECLARE_DELETE] + plan->counts[DECLARE_UNSET] > 0)
         code = cli_confirm(cli, "Delete and unset as shown?");
     if (code != CLI_OK || declare_execute(plan) == DECLARE_OK) return code;
     cli_hint(cli, "a part of the plan may have been applied; run the command again for the rest");
@@ -197,7 +206,7 @@ const struct cli_command command_apply = {
     .arguments = "FILE... [--dry-run] [-b HOST:PORT]",
     .about =
         "Reads topics with their configs and first records, schemas, users, ACLs and quotas from YAML or JSON. Then it shows how the cluster differs, and makes those changes. It also reads Strimzi's KafkaTopic and KafkaUser. FILE may be a folder, or - for standard input.\n\n"
-        "It never recreates a topic, and deletes nothing without --delete-extra.",
+        "It never recreates a topic, and deletes no resource without --delete-extra. If a new retention or cleanup policy would delete stored records, it says how many and asks first; a script needs --yes.",
     .options = options,
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,

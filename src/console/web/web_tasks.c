@@ -11,6 +11,7 @@
 #include "admin/tasks/group_offsets.h"
 #include "admin/tasks/mirror_checkpoints.h"
 #include "admin/tasks/replication.h"
+#include "admin/tasks/retention_loss.h"
 #include "admin/tasks/topic_guard.h"
 #include "base/copy_ranges.h"
 #include "broker/settings/settings.h"
@@ -129,6 +130,33 @@ static bool topics(struct task *task)
              JSON_BOOL("denied", replication.reassignments != NULL &&
                                      replication.reassignments->error_code ==
                                          KAFKA_CLUSTER_AUTHORIZATION_FAILED));
+    return true;
+}
+
+static configs_change change_of(struct json_object *input)
+{
+    return (configs_change){.name = web_text(input, "config"),
+                            .value = web_text(input, "value"),
+                            .config_operation =
+                                flag_of(input, "unset") ? CONFIGS_DELETE : CONFIGS_SET};
+}
+
+/* The topics that lose records if the input's topic, broker or cluster gets a new config. */
+static bool plan_config(struct task *task)
+{
+    struct json_object *input = task->call->input;
+    configs_change change = change_of(input);
+    struct retention_loss one = {web_text(input, "topic"), &change, .change_count = 1};
+    struct retention_losses losses = {.items = &one, .count = 1};
+    if (one.topic.size > 0 ? !retention_loss_of_topics(&task->talk, &one, 1)
+                           : !retention_loss_of_defaults(&task->talk, web_number(input, "broker"),
+                                                         &change, 1, &losses))
+        return false;
+    JSON_PUT(&task->result, JSON_ARRAY(NULL));
+    for (uint32_t i = 0; i < losses.count; i++)
+        if (losses.items[i].records != 0)
+            JSON_ELEMENT(&task->result, JSON_STRING("topic", losses.items[i].topic),
+                         JSON_STRING("loss", losses.items[i].text));
     return true;
 }
 
@@ -426,6 +454,7 @@ bool web_task(struct web_call *call)
         {"topic-loss",     topic_loss             },
         {"load",           load                   },
         {"groups",         groups                 },
+        {"plan-config",    plan_config            },
         {"plan-reset",     plan_reset             },
         {"plan-deletion",  plan_deletion          },
         {"login",          web_task_login         },

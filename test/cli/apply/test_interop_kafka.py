@@ -4,6 +4,7 @@ import re
 from concurrent.futures import ThreadPoolExecutor
 
 import kafka
+import losing
 import pytest
 from applying import AUTHORIZER, HERE, NOTHING, apply, export, numbered, values
 from dohle import check_dohle, run_dohle, until
@@ -59,6 +60,15 @@ def test_the_tools_agree_with_the_files(tools, kind):
         smaller = "prefix:\n- shop.\ntopics:\n  shop.orders:\n    partitions: 5\n    replicas: 1\n    config:\n      retention.ms: 5\n"
         apply(node, smaller, "--delete-extra", "topics", "--delete-extra", "configs", "--delete-extra", "acls", "--yes")
         assert export(node, "--prefix", "shop.") == smaller
+
+
+def test_kafka_is_asked_what_a_change_would_delete(tools):
+    with Cluster(combined=["kafka"], settings=losing.SETTINGS) as cluster:
+        node = cluster.start()[1]
+        losing.check_cluster_set(node)
+        losing.run(node, "cluster", "set", "--unset", "log.retention.ms")
+        for name, change in losing.CHANGES.items():
+            losing.check_topic_alter(node, name, change)
 
 
 def test_a_restricted_login_on_kafka_learns_what_it_lacks(tools):

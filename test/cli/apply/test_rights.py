@@ -77,15 +77,6 @@ def test_excluded_names_are_spared(server, tmp_path):
     assert done.stdout.count("(excluded)") == 7 and export(server).count("segment.ms") == 4 and len(acls(server)) == 3
 
 
-def test_unsetting_a_config_that_retains_records_warns(server):
-    server.dohle("topic create hr.a -c cleanup.policy=compact -c retention.ms=-1 -c segment.ms=9")
-    server.dohle("topic create hr.b -c cleanup.policy=compact,delete")
-    text = "prefix: hr.\ntopics: {hr.a: , hr.b: }"
-    assert not warnings(apply(server, text, "--dry-run"))
-    warned = apply(server, text, "--delete-extra", "configs", "--dry-run").stderr
-    assert sorted(re.findall(r'without its own (\S+), topic "(\S+)"', warned)) == [("cleanup.policy", "hr.a"), ("retention.ms", "hr.a")]
-
-
 def test_another_tools_exclude_is_still_skipped(empty, tmp_path):
     (tmp_path / "kafka.yaml").write_text("topics: {}")
     (tmp_path / "tsconfig.json").write_text('{"compilerOptions": {}, "exclude": ["node_modules"]}')

@@ -192,7 +192,7 @@ def a_missed_tombstone_and_a_batch_without_its_last_record(trial):
     trial.copy()
     write(source, topic, None, key=b"gone")
     assert produce_errors(source, topic, batches.batch([batches.record(key=b"head"), batches.record(key=b"k", offset=1)])) == [0]
-    dohle("topic", "alter", topic, *(f"--config={name}={value}" for name, value in EAGER_COMPACTION.items()), "-b", source.address)
+    dohle("topic", "alter", topic, *(f"--config={name}={value}" for name, value in EAGER_COMPACTION.items()), "--yes", "-b", source.address)
     until(lambda: trial.write() and b"gone" not in table(source, topic) and log(source, topic)[0].count == 1, "compaction")
     source.settings["log.cleaner.enable"] = "false"
     assert source.stop() == 0

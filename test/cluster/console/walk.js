@@ -100,6 +100,8 @@ async function topics() {
   await open("topic", { id: "scratch", tab: "Settings", q: "cleanup.policy" });
   await click("Edit");
   await submit({ value: "compact" }, "Save");
+  await see("from delete to compact, which can delete up to 1 of 1 record");
+  await submit({ word: "scratch" }, "Save");
   await see("compact", "td");
   await click("Delete topic");
   await submit({ word: "other" }, "Delete");
