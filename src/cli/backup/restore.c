@@ -5,22 +5,8 @@
 #include "cli/backup/offsets_plan.h"
 #include "cli/timestamp.h"
 #include "copy/selection.h"
-#include "core/config.h"
 #include "text/json_writer.h"
 #include "text/table.h"
-
-static void warn_about_retention(struct restore *restore, const struct backup_topic *topic)
-{
-    int64_t retention_ms = -1;
-    int64_t age_ms = copy_wall_ms(restore->job) - restore->time_ms;
-    if (config_list_has(backup_config(topic, "cleanup.policy"), VIEW("delete")) &&
-        config_parse_int64(backup_config(topic, "retention.ms"), &retention_ms) &&
-        retention_ms >= 0 && age_ms > retention_ms / 2)
-        copy_warn(
-            restore->job,
-            "retention will soon delete %s restored records of topic \"%.*s\"; --topic-config retention.ms=-1 keeps them",
-            age_ms > retention_ms ? "all" : "the older", VIEW_ARG(topic->target));
-}
 
 static void warn_about_adoption(const struct restore *restore, const struct backup_topic *topic)
 {
@@ -165,10 +151,8 @@ static int confirm_and_restore(struct cli *cli, struct restore *restore)
     else if (cli_has(cli, "dry-run") || !cli_has(cli, "yes"))
         print_json(&cli->out, restore, "planned");
     int code = cli_flush(cli);
-    backup_foreach (topic, restore->state.topics) {
+    backup_foreach (topic, restore->state.topics)
         warn_about_adoption(restore, topic);
-        warn_about_retention(restore, topic);
-    }
     warn_about_losses(restore, 0);
     if (code != CLI_OK || cli_has(cli, "dry-run")) return code;
     code = cli_confirm(cli, "Restore this?");

@@ -30,7 +30,7 @@ int restore_open(struct archive *archive, struct restore_choice choice, struct r
         return brokers_retry(&out->brokers, restore_check_offsets, out) ? JOB_OK : JOB_FAILED;
     for (size_t i = 0; i < ARRAY_SIZE(checks) && code == JOB_OK; i++)
         if (!brokers_retry(&out->brokers, checks[i], out)) code = JOB_FAILED;
-    return code;
+    return code == JOB_OK && !restore_check_retention(out) ? JOB_FAILED : code;
 }
 
 static bool has_read_only_topics(const struct restore *restore)

@@ -2,8 +2,8 @@
  *
  * Most backups have records that are beyond their topic's retention, so those are only listed. Any
  * other deletion fails the restore. The result does not depend on which run wrote the records. */
+#include "admin/tasks/retention_policy.h"
 #include "copy/restore/restore_inside.h"
-#include "core/config.h"
 
 struct finding {
     int64_t retention_ms, retention_bytes; /* In the cluster; negative: none. */
@@ -37,20 +37,15 @@ static struct offset_row *row_of(const struct offset_rows *rows,
 
 /* ---- the cluster ----------------------------------------------------------------------------- */
 
-static int64_t limit_of(const topic_configs *configs, struct view name)
-{
-    int64_t value = -1;
-    return config_list_has(brokers_config(configs, VIEW("cleanup.policy")), VIEW("delete")) &&
-                   config_parse_int64(brokers_config(configs, name), &value)
-               ? value
-               : -1;
-}
-
 static void take_limits(void *context, struct backup_topic *topic, const topic_configs *configs)
 {
     struct comparison *c = context;
-    struct finding limits = {limit_of(configs, VIEW("retention.ms")),
-                             .retention_bytes = limit_of(configs, VIEW("retention.bytes"))};
+    struct retention_policy policy =
+        retention_policy_of(brokers_config(configs, VIEW("cleanup.policy")),
+                            brokers_config(configs, VIEW("retention.ms")),
+                            brokers_config(configs, VIEW("retention.bytes")));
+    struct finding limits = {retention_policy_limit(&policy, RETENTION_MS),
+                             .retention_bytes = retention_policy_limit(&policy, RETENTION_BYTES)};
     for (uint32_t i = 0; i < topic->partitions.count; i++)
         *finding_of(c, &restore_topic_of(c->restore, topic)->partitions[i]) = limits;
 }

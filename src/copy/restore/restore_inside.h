@@ -60,6 +60,10 @@ void restore_add_loss(struct restore *restore,
  * find the losses. False: a failure was reported. */
 MUST_USE bool restore_survey(struct restore *restore);
 
+/* restore_retention.c: after restore_check_topics(). Warns of records that retention would delete
+ * at once. False: that is all of a topic, or the store has failed, which was reported. */
+MUST_USE bool restore_check_retention(struct restore *restore);
+
 /* restore_intact.c: passes on the intact chunks, and the markers for the holes. */
 MUST_USE enum copy_result restore_copy_intact(struct restore *restore,
                                               struct copier_destination *to);

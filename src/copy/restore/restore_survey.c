@@ -1,6 +1,5 @@
 /* restore_survey.c - finds the size of each partition in the archive, and what is lost of it. */
 #include "copy/restore/restore_inside.h"
-#include "core/config.h"
 #include "core/restore.h"
 #include "record/crc.h"
 #include "text/view_text.h"
@@ -268,21 +267,6 @@ static void set_restore_id(struct restore *restore, struct backup_topic *topic)
             VIEW_ARG(topic->target));
 }
 
-static void warn_about_size(const struct restore *restore, const struct backup_topic *topic)
-{
-    int64_t limit_bytes = -1, largest_bytes = 0;
-    for (uint32_t i = 0; i < topic->partitions.count; i++)
-        largest_bytes =
-            MAX(largest_bytes, restore_topic_of(restore, topic)->partitions[i].size_bytes);
-    if (backup_has_policy(topic, "delete") &&
-        config_parse_int64(backup_config(topic, "retention.bytes"), &limit_bytes) &&
-        limit_bytes >= 0 && largest_bytes > limit_bytes)
-        copy_warn(
-            restore->job,
-            "topic \"%.*s\" exceeds its retention.bytes, so its oldest records can be deleted at once; --topic-config retention.bytes=-1 keeps them",
-            VIEW_ARG(topic->target));
-}
-
 bool restore_survey(struct restore *restore)
 {
     struct survey survey = {.base.write = note_chunk, .restore = restore};
@@ -292,9 +276,7 @@ bool restore_survey(struct restore *restore)
         restore->from.size_bytes += (uint64_t)p->chunk_bytes;
         add_losses(restore, p);
     }
-    backup_foreach (topic, restore->state.topics) {
+    backup_foreach (topic, restore->state.topics)
         set_restore_id(restore, topic);
-        warn_about_size(restore, topic);
-    }
     return true;
 }

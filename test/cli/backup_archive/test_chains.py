@@ -232,7 +232,7 @@ def test_a_review_finds_a_lost_manifest(archive, source):
 
 
 def test_points_are_found_without_listing_all(archive, source, target):
-    create(source, "aged")
+    create(source, "aged", 1, {"retention.ms": -1})
     grow_chain(archive, source, "aged", 1)
     first_ms = listed(archive)[0]["timeMs"]
     handmade.add_idle_points(archive, 2500)
@@ -244,6 +244,8 @@ def test_points_are_found_without_listing_all(archive, source, target):
         assert len(store.requests) == 9
         restore("s3://bucket", target, *endpoint)
         assert len(store.requests) <= 9 + 10
+        restore("s3://bucket", target, *endpoint, "--rename", "aged=limited", "--topic-config", "retention.ms=86400000")
+        assert len(store.requests) <= 9 + 10 + 10 + 2, "the check of the retention reads only the first and the last chunk"
     for point in (1, 999, 1251, 2500):
         assert f"restore point {point} at" in restore(archive, target, "--dry-run", "--rename", "aged=unused", "--at", first_ms + point - 1)
     assert [row["point"] for row in listed(archive)] == list(range(1, 2502))

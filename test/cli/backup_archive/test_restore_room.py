@@ -1,5 +1,6 @@
 """A restore checks the brokers' room before it writes, and the partitions afterwards."""
 import json
+import re
 import time
 
 import pytest
@@ -190,6 +191,23 @@ def test_records_beyond_retention_are_listed(archive, source, target):
         assert (found["missing"], ranges(found["expiring"])) == ([], [(0, expected, name)])
     assert "retention.bytes=-1 keeps them" in restore(archive, target, "--dry-run", "--topic-config", "retention.bytes=1500")
     assert "warning" not in restore(archive, target, "--topic-config", "retention.bytes=-1")
+
+
+def test_a_restore_that_retention_would_empty_needs_a_retention(archive, source, target):
+    for topic, ages, configs in ("stale", (9, 8, 8), {}), ("mixed", (9, 8, 0), {}), ("table", (9,), {"cleanup.policy": "compact"}):
+        create(source, f"aged-{topic}", 2, configs | {"segment.ms": 1 << 50})
+        for days in ages:
+            write(source, f"aged-{topic}", b"v", first_ms=int(time.time() - days * 86400) * 1000)
+            backup(archive, source, "-t", "aged-*")
+    for options in (), ("--dry-run",), ("--topic-config", "retention.bytes=-1"):
+        refusal = restore(archive, target, *options, status=1)
+        assert '"aged-stale" has a retention.ms of 7 days, which would delete all 3' in refusal and "aged-table" not in refusal
+    assert "aged-" not in dohle("topic", "list", "-b", target.address)
+    assert "would delete all 1" in restore(archive, target, "-t", "aged-table", "--topic-config", "cleanup.policy=delete", status=1)
+    assert "at least 1 of 3" in restore(archive, target, "--exclude-topic", "aged-stale", "--dry-run")
+    assert "can delete 3 of 3" in restore(archive, target, "--topic-config", "retention.ms=86400000", "--dry-run")
+    assert "warning" not in restore(archive, target, *re.search(r"add (--topic-config \S+),", refusal)[1].split())
+    assert len(contents(target, "aged-stale")) == 3
 
 
 @pytest.mark.parametrize(("days", "reason"), [(0, "deleted"), (9, "expired")])

@@ -226,7 +226,8 @@ class Trial:
         self.check_command(["backup", "create", archive, "--retry-for", DEADLINE_SECONDS // 4], self.cluster)
         with TrialCluster(1, None, False) as target:
             try:
-                self.check_command(["restore", archive, "--yes", "--replication-factor", 1, "--retry-for", DEADLINE_SECONDS // 4], target.start())
+                self.check_command(["restore", archive, "--yes", "--replication-factor", 1, "--retry-for", DEADLINE_SECONDS // 4,
+                                    "--topic-config", "retention.ms=-1", "--topic-config", "retention.bytes=-1"], target.start())
             finally:
                 self.report_crashes(target)
 
