@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "admin/repair/set_aside_left.h"
 #include "admin/tasks/topic_guard.h"
 #include "core/config.h"
 #include "core/protected_topics.h"
@@ -507,6 +508,9 @@ void declare_plan_topics(struct declare_plan *plan)
     if (declare_is_ok(plan)) plan_existing(plan);
     if (!plan->is_verification) send_updates(plan, TOPICS_VALIDATE);
     if (!plan->is_verification && declare_is_ok(plan)) plan_retention(plan);
+    if (declare_is_ok(plan))
+        set_aside_left_warn(plan->talk, plan->topic_requests->deletions.items,
+                            plan->topic_requests->deletions.count);
     if (plan->topic_requests->lowered > 0 && declare_is_ok(plan))
         declare_notice(plan, DECLARE_NO_PLACE,
                        "the declared replication factors and min.insync.replicas are lowered to %d",

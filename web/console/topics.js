@@ -139,7 +139,7 @@ function partitionsDialog(id, current) {
 
 /** @param {string} id */
 function deleteDialog(id) {
-  dialog("Delete topic", h("p", "", `All records of ${id} will be deleted. This cannot be undone.`), lossNotice(id), confirmation(id, "Delete", async () => {
+  dialog("Delete topic", h("p", "", `All records of ${id} will be deleted. This cannot be undone.`), lossNotice(id, { deletesTopic: true }), confirmation(id, "Delete", async () => {
     check((await kafka("DeleteTopics", { topicNames: [id], timeoutMs: TIMEOUT_MS })).responses[0]);
     await propagated(async () => !(await exists(id)));
     go("#/topics");

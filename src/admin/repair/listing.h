@@ -43,6 +43,12 @@ MUST_USE bool repair_each_partition(const struct repair_run *run,
 
 /* ---- listing_brokers.c: set-aside records and scrubs ----------------------------------------- */
 
+/* A broker's entry with the topic and the partition from its name. */
+struct survey_set_aside repair_parse_set_aside(const struct survey_set_aside *reported);
+
+/* Whether a parsed entry has this topic's name, which may be shortened there. */
+bool repair_may_be_of_topic(const struct survey_set_aside *entry, struct view topic);
+
 /* Whether the arguments select these set-aside records. */
 bool repair_selects(const struct repair_run *run, const struct survey_set_aside *entry);
 

@@ -1,9 +1,28 @@
 /* listing_brokers.c - the findings about set-aside records and scrubs. See listing.h. */
+#include <limits.h>
 #include <stdio.h>
 
 #include "admin/repair/listing.h"
 #include "client/bytes_text.h"
 #include "log/format/names.h"
+
+struct survey_set_aside repair_parse_set_aside(const struct survey_set_aside *reported)
+{
+    struct survey_set_aside entry = *reported;
+    struct dir_name_text name;
+    (void)snprintf(name.text, sizeof(name.text), "%.*s", (int)entry.name.size,
+                   (const char *)entry.name.data);
+    struct dir_name parsed = names_parse(name.text);
+    entry.topic = view_of(entry.name.data, parsed.kind == NAMES_STRAY ? parsed.topic.size : 0);
+    entry.partition = parsed.partition;
+    return entry;
+}
+
+bool repair_may_be_of_topic(const struct survey_set_aside *entry, struct view topic)
+{
+    if (entry->name.size >= NAME_MAX) topic.size = MIN(topic.size, entry->topic.size);
+    return entry->topic.size > 0 && view_equal(entry->topic, topic);
+}
 
 bool repair_selects(const struct repair_run *run, const struct survey_set_aside *entry)
 {
@@ -73,13 +92,7 @@ struct set_aside_walk {
 static void visit_set_aside(void *context, const struct survey_set_aside *reported)
 {
     const struct set_aside_walk *walk = context;
-    struct survey_set_aside entry = *reported;
-    struct dir_name_text name;
-    (void)snprintf(name.text, sizeof(name.text), "%.*s", (int)entry.name.size,
-                   (const char *)entry.name.data);
-    struct dir_name parsed = names_parse(name.text);
-    entry.topic = view_of(entry.name.data, parsed.kind == NAMES_STRAY ? parsed.topic.size : 0);
-    entry.partition = parsed.partition;
+    struct survey_set_aside entry = repair_parse_set_aside(reported);
     if (repair_selects(walk->run, &entry)) walk->each(walk->context, walk->broker, &entry);
 }
 

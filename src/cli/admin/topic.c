@@ -2,6 +2,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "admin/repair/set_aside_left.h"
 #include "admin/resources/topics.h"
 #include "admin/tasks/topic_guard.h"
 #include "cli/admin/config_options.h"
@@ -244,14 +245,19 @@ static int delete_and_report(struct talk *talk, struct view *names, int32_t coun
     CLI_LIST(talk->cli, results, count);
     int32_t responded = topics_delete(talk, names, count, results);
     int code = responded == count ? CLI_OK : CLI_FAILED;
+    uint32_t deleted = 0;
     for (int32_t i = 0; i < responded; i++) {
         int16_t error = results[i].error;
-        if (!report(talk, names[i], error, results[i].message, "deleted")) code = CLI_FAILED;
+        if (report(talk, names[i], error, results[i].message, "deleted"))
+            names[deleted++] = names[i];
+        else
+            code = CLI_FAILED;
         if (error == KAFKA_POLICY_VIOLATION)
             cli_hint(
                 talk->cli,
                 "if dohle.protected.topics lists it, run `dohle cluster set dohle.protected.topics=LIST` with only the topics that should stay protected");
     }
+    set_aside_left_warn(talk, names, deleted);
     return code;
 }
 
@@ -339,7 +345,10 @@ static int delete_topics(struct talk *talk, void *unused)
     if (count == 0) return CLI_OK;
     if (cli_has(cli, "dry-run") || (matched && !cli_has(cli, "yes"))) {
         print_plan(cli, names, count);
-        if (cli_has(cli, "dry-run")) return CLI_OK;
+        if (cli_has(cli, "dry-run")) {
+            set_aside_left_warn(talk, names, (uint32_t)count);
+            return CLI_OK;
+        }
         if (cli_confirm(cli, "Delete these topics with all their records?") != CLI_OK)
             return CLI_FAILED;
     }

@@ -1,7 +1,4 @@
 /* repair_cluster.c - `dohle repair` on a running cluster, by core/replication/repair_plan.h. */
-#include <limits.h>
-#include <string.h>
-
 #include "cli/admin/cluster_elect.h"
 #include "cli/repair/repair.h"
 
@@ -41,10 +38,8 @@ static const char *needed_by(const struct cluster_run *cluster,
         for (uint32_t k = 0;
              entry->topic.size == 0 && repair_is_offline(partition) && k < partition->count; k++)
             if (partition->copies[k].broker == cluster->broker) return REPAIR_OFFLINE_PARTITION;
-        if (entry->topic.size == 0 || entry->partition != partition->state->partition_index ||
-            partition->topic.size < entry->topic.size || /* The entry's name may be shortened. */
-            (partition->topic.size != entry->topic.size && entry->name.size < NAME_MAX) ||
-            memcmp(partition->topic.data, entry->topic.data, entry->topic.size) != 0)
+        if (entry->partition != partition->state->partition_index ||
+            !repair_may_be_of_topic(entry, partition->topic))
             continue;
         if (repair_is_offline(partition)) return REPAIR_OFFLINE_PARTITION;
         if (is_incomplete(partition, cluster->broker)) return "a damaged or unfinished replica";

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "admin/moves/moves_status.h"
+#include "admin/repair/set_aside_left.h"
 #include "admin/repair/summary.h"
 #include "admin/tasks/activity.h"
 #include "admin/tasks/cluster_health.h"
@@ -163,12 +164,9 @@ static bool plan_config(struct task *task)
 /* What is lost with the input's topic or, if it names a config, by that change. */
 static bool topic_loss(struct task *task)
 {
-    struct json_object *input = task->call->input;
-    struct view topic = web_text(input, "topic");
-    configs_change change = {.name = web_text(input, "config"),
-                             .value = web_text(input, "value"),
-                             .config_operation =
-                                 flag_of(input, "unset") ? CONFIGS_DELETE : CONFIGS_SET};
+    struct view topic = web_text(task->call->input, "topic");
+    configs_change change = change_of(task->call->input);
+    if (flag_of(task->call->input, "deletesTopic")) set_aside_left_warn(&task->talk, &topic, 1);
     const char *loss = change.name.size == 0
                            ? topic_guard_loss(topic, registry_topic(task))
                            : topic_guard_config_loss(topic, registry_topic(task), &change);
