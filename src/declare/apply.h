@@ -47,11 +47,9 @@ struct declare_options {
     /* With DECLARE_UPDATE: */
     bool delete_topics, delete_acls, unset_configs; /* Undeclared ones, within the prefixes. */
     bool delete_user_acls; /* The undeclared ones of declared users, on any resource. */
-    enum declare_on_empty {
-        DECLARE_EMPTY_REFUSE,
-        DECLARE_EMPTY_WARN,
-        DECLARE_EMPTY_ALLOW
-    } on_empty;         /* For a deletion that a struct declare_gap may have caused. */
+    bool allows_empty;     /* Also deletes where the input declares nothing of that kind. */
+    /* A plan that is only shown warns of what its execution would need. */
+    enum declare_purpose { DECLARE_TO_EXECUTE, DECLARE_TO_SHOW } purpose;
     bool set_passwords; /* Also of users that exist. */
 };
 

@@ -164,18 +164,29 @@ static void complete_users(struct declaration *d)
     DECLARE_SORT(d->principals, declare_compare_names);
 }
 
-/* A prefix that is the whole input asks for the deletion. Files with only ACLs are no gap for ACLs,
- * and neither are files with only topics. */
-static void complete_prefix(struct declaration *d, struct declare_prefix *prefix)
+static void complete_prefix(const struct declaration *d, struct declare_prefix *prefix)
 {
-    if (!prefix->stands_apart || d->input_count == 1) return;
-    prefix->gap.kinds = DECLARE_GAP_TOPICS | DECLARE_GAP_ACLS;
     declare_foreach (acl, d->acls)
-        if (declare_has_prefix(acl->resource, prefix->name)) prefix->gap.kinds = DECLARE_GAP_TOPICS;
+        if (declare_has_prefix(acl->resource, prefix->name) && declare_owns_acl(d, acl))
+            prefix->declared |= DECLARE_GAP_ACLS;
     declare_foreach (topic, d->topics)
-        if (declare_has_prefix(topic->name, prefix->name)) prefix->gap.kinds = 0;
-    prefix->gap.text = view_string(declare_format(
-        &d->arena, "the files declare no topic within \"%.300s\"", view_string(prefix->name)));
+        if (declare_has_prefix(topic->name, prefix->name))
+            prefix->declared |=
+                DECLARE_GAP_TOPICS | (topic->configs.count > 0 ? DECLARE_GAP_CONFIGS : 0);
+}
+
+static void complete_acls(struct declaration *d)
+{
+    uint32_t kept = 0;
+    DECLARE_SORT(d->acls, declare_compare_acls);
+    declare_foreach (acl, d->acls) {
+        if (kept == 0 || !view_equal(acl->principal, d->acls.items[kept - 1].principal))
+            *DECLARE_ADD(&d->arena, d->acl_principals) = acl->principal;
+        if (kept == 0 || declare_compare_acls(acl, &d->acls.items[kept - 1]) != 0)
+            d->acls.items[kept++] = *acl;
+    }
+    d->acls.count = kept;
+    DECLARE_SORT(d->acl_principals, declare_compare_names);
 }
 
 /* A pattern that was written relative to its prefix would let a deletion through. The ACLs of a
@@ -198,18 +209,6 @@ static void check_exclusion(struct declaration *d, const struct declare_exclusio
         declare_warn(d, exclusion->place, "%s", text);
 }
 
-const struct declare_gap *declare_find_gap(const struct declaration *declaration,
-                                           enum declare_gap_kind kind,
-                                           struct view name)
-{
-    declare_foreach (gap, declaration->gaps)
-        if ((gap->kinds & kind) != 0) return gap;
-    declare_foreach (prefix, declaration->prefixes)
-        if ((prefix->gap.kinds & kind) != 0 && declare_has_prefix(name, prefix->name))
-            return &prefix->gap;
-    return NULL;
-}
-
 /* Each file is read alone, so one with only a Secret or a prefix has passed until now. */
 static void check_not_empty(struct declaration *d)
 {
@@ -223,7 +222,6 @@ static void check_not_empty(struct declaration *d)
 bool declaration_complete(struct declaration *declaration)
 {
     struct declaration *d = declaration;
-    uint32_t kept = 0;
     if (!declare_is_valid(d)) return false;
     d->topic_index.count = 0;
     declare_foreach (topic, d->topics)
@@ -236,11 +234,7 @@ bool declaration_complete(struct declaration *declaration)
         complete_prefix(d, prefix);
     declare_foreach (exclusion, d->exclusions)
         check_exclusion(d, exclusion);
-    DECLARE_SORT(d->acls, declare_compare_acls);
-    declare_foreach (acl, d->acls)
-        if (kept == 0 || declare_compare_acls(acl, &d->acls.items[kept - 1]) != 0)
-            d->acls.items[kept++] = *acl;
-    d->acls.count = kept;
+    complete_acls(d);
     DECLARE_SORT(d->quotas, declare_compare_quotas);
     declare_foreach (quota, d->quotas)
         if (quota != d->quotas.items && declare_compare_quotas(quota, quota - 1) == 0)

@@ -107,7 +107,7 @@ struct declare_skipped {
     const char *reason;
 };
 
-enum declare_gap_kind { DECLARE_GAP_TOPICS = 1, DECLARE_GAP_ACLS = 2 };
+enum declare_gap_kind { DECLARE_GAP_TOPICS = 1, DECLARE_GAP_ACLS = 2, DECLARE_GAP_CONFIGS = 4 };
 
 /* Input that declares nothing where something is expected, as after a template has failed. */
 struct declare_gap {
@@ -118,8 +118,8 @@ struct declare_gap {
 
 struct declare_prefix {
     struct view name;
-    bool stands_apart;      /* Its document leaves the declarations to others. */
-    struct declare_gap gap; /* What the files lack within it. */
+    struct declare_place place;
+    uint32_t declared; /* Bits of enum declare_gap_kind: what the files have within it. */
 };
 
 struct declare_exclusion {
@@ -149,7 +149,7 @@ struct declaration {
     bool has_own_document;                 /* One in Dohle's format, a KafkaTopic or a KafkaUser. */
     DECLARE_LIST(struct view) named_files; /* The identities of schema and password files. */
     declare_index topic_index, schema_index;
-    uint32_t input_count; /* Of folders and documents. */
+    DECLARE_LIST(struct view) acl_principals; /* Sorted. Those that a declared ACL names. */
     size_t read_bytes, expanded_bytes;
 };
 
@@ -178,12 +178,6 @@ MUST_USE bool declaration_complete(struct declaration *declaration);
 MUST_USE bool declare_check_nothing_skipped(struct declaration *declaration);
 
 bool declaration_is_empty(const struct declaration *declaration);
-
-/* The empty input that may be the only reason why a complete declaration lacks something of this
- * kind, or NULL. `name` is its topic or resource, and may be null. */
-const struct declare_gap *declare_find_gap(const struct declaration *declaration,
-                                           enum declare_gap_kind kind,
-                                           struct view name);
 
 /* In a complete declaration. NULL if there is none. O(log n). */
 const struct declare_topic *declaration_find_topic(const struct declaration *declaration,

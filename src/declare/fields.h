@@ -20,7 +20,7 @@ declare_field *fields_get_empty(declare_field *mapping, const char *key);
 /* Fails for such a member, where its absence would mean more than any value. */
 void fields_refuse_empty(struct declaration *d, declare_field *mapping, const char *key);
 
-/* Notes such a member for declare_find_gap(). */
+/* Notes such a member for declare_check_deletion(). */
 void fields_note_gap(struct declaration *d,
                      declare_field *mapping,
                      const char *key,

@@ -94,7 +94,6 @@ static void load_text(struct load *load, const char *path, struct view text)
     declare_members documents = declare_parse(d, path, text);
     if (documents.count == 0)
         declare_note_skipped(d, (struct declare_place){path, 0}, "this file is empty");
-    d->input_count += documents.count;
     declare_foreach (document, documents) {
         if (has_key_like(document, DECLARE_WORDS("kind", "spec"))) {
             load->documents += declare_read_kubernetes(d, document);
@@ -139,7 +138,6 @@ static void load_folder(struct load *load, const char *path)
         declare_fail(d, (struct declare_place){path, 0},
                      "folders are nested more than %d levels deep", FOLDER_DEPTH_MAX);
     bool is_empty = true;
-    d->input_count++;
     for (int i = 0; i < count; i++) {
         is_empty &= entries[i]->d_name[0] == '.';
         if (entries[i]->d_name[0] != '.' && declare_is_valid(d))

@@ -117,10 +117,9 @@ bool declare_check(struct declare_plan *plan,
 
 void declare_refuse_empty(struct declare_plan *plan, const struct declare_gap *gap)
 {
-    if (gap == NULL || plan->options.on_empty == DECLARE_EMPTY_ALLOW || plan->has_reported_empty)
-        return;
+    if (plan->options.allows_empty || plan->has_reported_empty) return;
     plan->has_reported_empty = true;
-    if (plan->options.on_empty == DECLARE_EMPTY_WARN) {
+    if (plan->options.purpose == DECLARE_TO_SHOW) {
         declare_notice(plan, gap->place, "%s, so the deletions need --allow-empty", gap->text);
         return;
     }
@@ -129,6 +128,21 @@ void declare_refuse_empty(struct declare_plan *plan, const struct declare_gap *g
     declare_hint(
         plan,
         "check that all files are there and were rendered; `dohle apply --dry-run` shows the deletions, and --allow-empty permits them");
+}
+
+void declare_check_deletion(struct declare_plan *plan, enum declare_gap_kind kind, struct view name)
+{
+    const char *noun = kind == DECLARE_GAP_TOPICS ? "topic"
+                       : kind == DECLARE_GAP_ACLS ? "ACL"
+                                                  : "topic config";
+    declare_foreach (gap, plan->declaration->gaps)
+        if ((gap->kinds & kind) != 0) declare_refuse_empty(plan, gap);
+    declare_foreach (prefix, plan->declaration->prefixes) {
+        if ((prefix->declared & kind) != 0 || !declare_has_prefix(name, prefix->name)) continue;
+        struct view text = declare_format(plan->arena, "the files declare no %s within \"%.300s\"",
+                                          noun, view_string(prefix->name));
+        declare_refuse_empty(plan, &(struct declare_gap){prefix->place, view_string(text), kind});
+    }
 }
 
 /* A broker is usually a millisecond behind its controller, so the first pauses are short. */

@@ -25,6 +25,16 @@ static void show(struct declare_plan *plan,
                              action == DECLARE_CREATE ? part->value : VIEW_NULL);
 }
 
+static void check_user_keeps_some(struct declare_plan *plan, struct view principal)
+{
+    if (DECLARE_FIND(plan->declaration->acl_principals, &principal, declare_compare_names) != NULL)
+        return;
+    struct view text =
+        declare_format(plan->arena, "the files declare no ACL for %.*s", VIEW_ARG(principal));
+    declare_refuse_empty(
+        plan, &(struct declare_gap){DECLARE_NO_PLACE, view_string(text), DECLARE_GAP_ACLS});
+}
+
 /* Deleting a DENY would grant access, and a mirror protects its topics with one. */
 static void plan_undeclared(struct declare_plan *plan, const struct declare_acl *acl)
 {
@@ -42,9 +52,10 @@ static void plan_undeclared(struct declare_plan *plan, const struct declare_acl 
         reason = "not declared; see --delete-extra user-acls";
     else if (!goes_with_user && !plan->options.delete_acls)
         reason = "not declared; see --delete-extra acls";
-    else
-        declare_refuse_empty(plan, declare_find_gap(d, DECLARE_GAP_ACLS,
-                                                    goes_with_user ? VIEW_NULL : acl->resource));
+    if (reason == NULL) {
+        declare_check_deletion(plan, DECLARE_GAP_ACLS, goes_with_user ? VIEW_NULL : acl->resource);
+        if (is_of_user) check_user_keeps_some(plan, acl->principal);
+    }
     show(plan, reason == NULL ? DECLARE_DELETE : DECLARE_KEEP, acl, reason);
 }
 

@@ -386,6 +386,7 @@ static void plan_configs(struct declare_plan *plan,
         if (topic->empty_config.line > 0)
             declare_refuse_empty(
                 plan, &(struct declare_gap){topic->empty_config, "\"config\" is empty", 0});
+        declare_check_deletion(plan, DECLARE_GAP_CONFIGS, topic->name);
         *DECLARE_ADD(plan->arena, changes) =
             (configs_change){entry->name, CONFIGS_DELETE, .value = VIEW_NULL};
     }
@@ -450,8 +451,7 @@ static void plan_undeclared(struct declare_plan *plan, const struct topics_resul
                        found->name)
         ->reason = reason;
     if (reason != NULL) return;
-    declare_refuse_empty(plan,
-                         declare_find_gap(plan->declaration, DECLARE_GAP_TOPICS, found->name));
+    declare_check_deletion(plan, DECLARE_GAP_TOPICS, found->name);
     *DECLARE_ADD(plan->arena, plan->topic_requests->deletions) = found->name;
     *DECLARE_ADD(plan->arena, plan->topic_requests->deletion_ids) =
         talk_find_topic(plan->talk, found->name)->topic_id;

@@ -281,8 +281,7 @@ static void read_prefix(struct declaration *d, declare_field *item)
     if (declare_has_suffix(prefix, "*")) declare_fail(d, item->place, "write the prefix without *");
     if (view_contains(prefix, ","))
         declare_fail(d, item->place, "write several prefixes as a list, such as [shop., billing.]");
-    *DECLARE_ADD(&d->arena, d->prefixes) =
-        (struct declare_prefix){prefix, .gap.place = item->place};
+    *DECLARE_ADD(&d->arena, d->prefixes) = (struct declare_prefix){prefix, .place = item->place};
 }
 
 /* A pattern that matches less than its author thinks would let a deletion through. */
@@ -310,18 +309,6 @@ static void read_each(struct declaration *d,
         if (declare_is_valid(d)) read(d, entry);
 }
 
-static void read_prefixes(struct declaration *d, declare_field *document)
-{
-    uint32_t first = d->prefixes.count;
-    bool stands_apart = true;
-    read_each(d, fields_items(d, fields_get(document, "prefix")), read_prefix);
-    declare_foreach (member, document->value->members)
-        if (!view_is(member->key, "prefix") && !view_is(member->key, "exclude"))
-            stands_apart = false;
-    for (uint32_t i = first; i < d->prefixes.count; i++)
-        d->prefixes.items[i].stands_apart = stands_apart;
-}
-
 void declare_read_native(struct declaration *d, declare_field *document)
 {
     const declare_members *exclusions = fields_items(d, fields_get(document, "exclude"));
@@ -334,7 +321,7 @@ void declare_read_native(struct declaration *d, declare_field *document)
     fields_note_gap(d, document, "topics", DECLARE_GAP_TOPICS);
     fields_note_gap(d, document, "acls", DECLARE_GAP_ACLS);
     read_each(d, exclusions, read_exclusion);
-    read_prefixes(d, document);
+    read_each(d, fields_items(d, fields_get(document, "prefix")), read_prefix);
     read_each(d, fields_members(d, fields_get(document, "topics")), read_topic);
     read_each(d, fields_members(d, fields_get(document, "schemas")), read_schema);
     read_each(d, fields_members(d, fields_get(document, "users")), read_user);

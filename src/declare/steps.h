@@ -85,6 +85,12 @@ bool declare_check(struct declare_plan *plan,
  * options allow that. */
 void declare_refuse_empty(struct declare_plan *plan, const struct declare_gap *gap);
 
+/* The same if any input of this kind is empty, or if `name` is within a prefix for which the files
+ * declare nothing of this kind. `name` may be null. */
+void declare_check_deletion(struct declare_plan *plan,
+                            enum declare_gap_kind kind,
+                            struct view name);
+
 /* Pauses before the cluster is read again; `*retries` begins as 0. False: timed out. */
 MUST_USE bool declare_pause(struct declare_plan *plan, uint32_t *retries, struct view awaited);
 

@@ -68,7 +68,7 @@ static inline void declare_note_skipped(struct declaration *d,
     *DECLARE_ADD(&d->arena, d->skipped) = (struct declare_skipped){place, reason};
 }
 
-/* For declare_find_gap(). */
+/* For declare_check_deletion(). */
 static inline void declare_note_gap(struct declaration *d, struct declare_gap gap)
 {
     *DECLARE_ADD(&d->arena, d->gaps) = gap;

@@ -161,9 +161,8 @@ static int run(struct cli *cli)
         .delete_acls = declare_option_has(cli, "delete-extra", "acls"),
         .unset_configs = declare_option_has(cli, "delete-extra", "configs"),
         .delete_user_acls = declare_option_has(cli, "delete-extra", "user-acls"),
-        .on_empty = cli_has(cli, "allow-empty") ? DECLARE_EMPTY_ALLOW
-                    : executes(cli)             ? DECLARE_EMPTY_REFUSE
-                                                : DECLARE_EMPTY_WARN,
+        .allows_empty = cli_has(cli, "allow-empty"),
+        .purpose = executes(cli) ? DECLARE_TO_EXECUTE : DECLARE_TO_SHOW,
         .set_passwords = cli_has(cli, "set-passwords"),
     };
     declaration_init(&declaration, cli->mem);
@@ -182,7 +181,9 @@ static const struct cli_option options[] = {
         "KIND",
         "topics|configs|acls|user-acls",
         "Delete what the files lack, within their prefix or of their users; may be repeated."),
-    CLI_FLAG("allow-empty", 0, "Delete although a prefix, folder or section declares nothing."),
+    CLI_FLAG("allow-empty",
+             0,
+             "Delete although the files declare nothing of that kind for a prefix or a user."),
     CLI_FLAG("yes", 'y', "Do not ask before deleting."),
     CLI_CHOICE("skip",
                0,

@@ -58,7 +58,7 @@ def test_the_tools_agree_with_the_files(tools, kind):
         assert values(node, "t") == numbers
 
         smaller = "prefix:\n- shop.\ntopics:\n  shop.orders:\n    partitions: 5\n    replicas: 1\n    config:\n      retention.ms: 5\n"
-        apply(node, smaller, "--delete-extra", "topics", "--delete-extra", "configs", "--delete-extra", "acls", "--yes")
+        apply(node, smaller, "--delete-extra", "topics", "--delete-extra", "configs", "--delete-extra", "acls", "--allow-empty", "--yes")
         assert export(node, "--prefix", "shop.") == smaller
 
 

@@ -11,7 +11,7 @@ from applying import HERE, NOTHING, apply, export, lines, values
 from dohle import DOHLE, Node, check_dohle, free_port, run_dohle, until
 from fault_server import started
 
-DELETE_ALL = [word for kind in ("topics", "configs", "acls") for word in ("--delete-extra", kind)]
+DELETE_ALL = ["--allow-empty", *(f"--delete-extra={kind}" for kind in ("topics", "configs", "acls"))]
 
 
 def test_a_second_apply_and_the_export_only_read(server):

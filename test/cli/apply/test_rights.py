@@ -45,7 +45,8 @@ def test_a_kafka_user_loses_its_last_right_and_its_quota_is_shown(server, spec, 
     apply(server, user[:-1] + ", authorization: {acls: [{resource: {type: group, name: g}, operations: [Read]}]}, quotas: {producerByteRate: 5}}")
     shown = apply(server, user, "--check").stdout
     assert f"keep   acl User:{principal}: allow=read, group=g" in shown and f"keep   quota user={principal}: producer_byte_rate=5" in shown
-    apply(server, user, *OWN)
+    assert "--allow-empty" in apply(server, user, *OWN, status=1).stderr
+    apply(server, user, *OWN, "--allow-empty")
     assert "acls:" not in export(server)
 
 
@@ -71,7 +72,7 @@ def test_excluded_names_are_spared(server, tmp_path):
     until(lambda: len(acls(server)) == 4)
     (tmp_path / "kafka.yaml").write_text("prefix: hr.\ntopics: {hr.a: , hr.eu.declared: }\n" + ALICE)
     (tmp_path / "spared.yaml").write_text("exclude: [hr.eu.*, '*-dlq', hr.one]")
-    done = apply(server, tmp_path, *(f"--delete-extra={kind}" for kind in ("topics", "configs", "acls")), *OWN)
+    done = apply(server, tmp_path, *(f"--delete-extra={kind}" for kind in ("topics", "configs", "acls")), *OWN, "--allow-empty")
     assert [line for line in done.stdout.splitlines() if line.startswith(("unset", "delete"))] == [
         "unset  topic hr.a: segment.ms=9", "delete topic hr.old", "delete topic hr.one2", "delete acl User:alice: allow=read, topic=hr.old"]
     assert done.stdout.count("(excluded)") == 7 and export(server).count("segment.ms") == 4 and len(acls(server)) == 3
@@ -101,11 +102,11 @@ def test_an_acl_gets_the_warnings_of_acl_add(open_node, principal, permission, t
 
 def test_a_deletion_that_opens_a_topic_gets_a_warning(open_node, server):
     text = "{prefix: closed, topics: {closed: }, acls: [%s]}"
-    [warning] = warnings(apply(open_node, text % "", "--delete-extra", "acls", "--dry-run"))
+    [warning] = warnings(apply(open_node, text % "", "--delete-extra", "acls", "--allow-empty", "--dry-run"))
     assert "TOPIC:closed loses its last ACL, which opens it to everyone because" in warning
     assert not warnings(apply(open_node, text % "{principal: 'User:dave', allow: read, topic: closed}", "--delete-extra", "acls", "--dry-run"))
     server.dohle("acl add User:carol read topic:closed")
-    done = apply(server, text % "", "--delete-extra", "acls", "--dry-run")
+    done = apply(server, text % "", "--delete-extra", "acls", "--allow-empty", "--dry-run")
     assert "delete acl" in done.stdout and not warnings(done)
 
 

@@ -74,6 +74,15 @@ EMPTY = {
     "nothing": ({"a.yaml": "prefix: a."}, "acls"),
     "acls": ({"a.yaml": TOPICS + "acls:"}, "acls"),
     "folder-of-users": ({"a.yaml": TOPICS, "users": None}, "acls"),
+    "only-a-prefix": ({"a.yaml": "prefix: a.\nexclude: a.x"}, "topics"),
+    "dropped-topics": ({"a.yaml": "prefix: a.\nacls: {principal: 'User:u', allow: read, topic: a.kept}"}, "topics"),
+    "topics-of-another-prefix": ({"a.yaml": "prefix: a.\ntopics: {b.t: }"}, "topics"),
+    "dropped-configs": ({"a.yaml": "prefix: a.\ntopics: {a.kept: {partitions: 1}}"}, "configs"),
+    "dropped-acls": ({"a.yaml": TOPICS}, "acls"),
+    "empty-list-of-acls": ({"a.yaml": TOPICS + "acls: []"}, "acls"),
+    "acls-of-another-prefix": ({"a.yaml": TOPICS + "acls: {principal: 'User:v', allow: read, topic: b.t}"}, "acls"),
+    "dropped-rules": ({"a.yaml": "kind: KafkaUser\nmetadata: {name: u}"}, "user-acls"),
+    "acls-of-another-user": ({"a.yaml": "users: {u: {password-env: ALICE_PASSWORD}}\nacls: {principal: 'User:v', allow: read, topic: a.kept}"}, "user-acls"),
     "rules": ({"a.yaml": USER + "    acls:"}, "user-acls"),
 }
 
