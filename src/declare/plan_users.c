@@ -18,6 +18,33 @@ static uint32_t needed_mechanisms(const struct declare_plan *plan,
                                                                  : user->mechanisms & ~existing;
 }
 
+/* False: the plan has failed. One that is only shown needs no password. */
+static bool check_password(struct declare_plan *plan, const struct declare_user *user)
+{
+    const char *name = view_string(user->name);
+    struct view problem = VIEW_NULL;
+    if (user->password.null) {
+        problem = declare_format(plan->arena, "user \"%.300s\" needs a password; %s", name,
+                                 user->no_password);
+    } else if (!view_in_range(user->password, ' ', UINT8_MAX) || !out_is_utf8(user->password)) {
+        declare_stop(plan, DECLARE_REFUSED, user->place,
+                     "the password of \"%s\" must be one line of UTF-8 text, without a line break",
+                     name);
+        return false;
+    } else if (declare_is_placeholder(user->password)) {
+        problem = declare_format(
+            plan->arena,
+            "the password of \"%.300s\" is a placeholder; replace it first, or set it with `dohle user set %.300s`",
+            name, name);
+    }
+    if (problem.null) return true;
+    if (plan->options.purpose == DECLARE_TO_SHOW)
+        declare_notice(plan, user->place, "for an apply, %s", view_string(problem));
+    else
+        declare_stop(plan, DECLARE_REFUSED, user->place, "%s", view_string(problem));
+    return plan->options.purpose == DECLARE_TO_SHOW;
+}
+
 static void plan_user(struct declare_plan *plan, const struct declare_user *user, uint32_t existing)
 {
     uint32_t needed = needed_mechanisms(plan, user, existing);
@@ -28,22 +55,10 @@ static void plan_user(struct declare_plan *plan, const struct declare_user *user
                        user->no_password);
         declare_add_change(plan, DECLARE_USERS, DECLARE_KEEP, user->name)->reason =
             "no password was given";
-    } else if (user->password.null) {
-        declare_stop(plan, DECLARE_REFUSED, user->place, "user \"%s\" needs a password; %s", name,
-                     user->no_password);
-    } else if (!view_in_range(user->password, ' ', UINT8_MAX) || !out_is_utf8(user->password)) {
-        declare_stop(plan, DECLARE_REFUSED, user->place,
-                     "the password of \"%s\" must be one line of UTF-8 text, without a line break",
-                     name);
-    } else if (declare_is_placeholder(user->password)) {
-        declare_stop(
-            plan, DECLARE_REFUSED, user->place,
-            "the password of \"%s\" is a placeholder; replace it first, or set it with `dohle user set %s`",
-            name, name);
     } else if (!view_in_range(user->name, ' ', '~')) {
         declare_stop(plan, DECLARE_REFUSED, user->place,
                      "a SCRAM user name must be printable ASCII");
-    } else {
+    } else if (check_password(plan, user)) {
         if ((existing & ~needed) != 0 && declare_updates(plan))
             declare_notice(
                 plan, user->place,

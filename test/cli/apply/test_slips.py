@@ -127,6 +127,18 @@ def test_a_password_that_is_a_placeholder_can_be_set_by_hand(server):
     assert apply(server, text, ALICE_PASSWORD="$(PASSWORD)").stdout == NOTHING
 
 
+@pytest.mark.parametrize("source", ["password-env: UNSET_PASSWORD", "password-file: missing", "password-env: TEMPLATE_PASSWORD"])
+def test_a_plan_needs_no_password(server, source):
+    text, unrendered = f"users: {{alice: {{{source}}}}}", {"TEMPLATE_PASSWORD": "${PASSWORD}"}
+    for option, status in ("--dry-run", 0), ("--check", 3):
+        done = apply(server, text, option, status=status, **unrendered)
+        assert "create user alice" in done.stdout and "password" in done.stderr
+    apply(server, text, status=1, **unrendered)
+    apply(server, "users: {alice: {password-env: ALICE_PASSWORD}}")
+    assert "alter  user alice" in apply(server, text, "--set-passwords", "--dry-run", **unrendered).stdout
+    apply(server, text, "--set-passwords", status=1, **unrendered)
+
+
 def test_another_tools_topic_beside_a_declared_one_gets_a_warning(empty):
     assert "this Topic is skipped" in apply(empty, f"topics: {{t: }}\n---\n{REDPANDA}", "--dry-run").stderr
 
