@@ -1,5 +1,6 @@
 /* plan_schemas.c - registers schemas, and sets their subjects' compatibility levels. See steps.h.
  */
+#include "core/config.h"
 #include "declare/steps.h"
 #include "serde/schema.h"
 
@@ -205,6 +206,28 @@ static void check_compatibility(struct declare_plan *plan,
 
 /* ---- the step -------------------------------------------------------------------------------- */
 
+/* Registering a schema again does not make it the latest, which producers and `latest` references
+ * use. Records may need the later versions, so only the user deletes them. */
+static void refuse_earlier(struct declare_plan *plan,
+                           const struct declare_schema *schema,
+                           int32_t declared)
+{
+    const char *subject = view_string(schema->subject);
+    struct serde_request request = {.path =
+                                        path_of(plan, "/subjects/", schema->subject, "/versions")};
+    const struct json_node *versions = declare_call_registry(plan, schema->subject, request).json;
+    declare_stop(plan, DECLARE_REFUSED, schema->place,
+                 "this schema is version %d of subject \"%s\", which has a later version", declared,
+                 subject);
+    declare_hint(plan, "declare the latest schema, or delete each later version:");
+    JSON_TREE_ELEMENTS (item, versions) {
+        int64_t number = 0;
+        if (json_tree_is(item, JSON_TREE_NUMBER) &&
+            config_parse_int64(view_of(item->text, item->size), &number) && number > declared)
+            declare_hint(plan, "run `dohle schema delete %s %lld`", subject, (long long)number);
+    }
+}
+
 static void plan_schema(struct declare_plan *plan, const struct declare_schema *schema)
 {
     int32_t *version = version_of(plan, schema);
@@ -222,12 +245,8 @@ static void plan_schema(struct declare_plan *plan, const struct declare_schema *
     bool has_level = view_is(level, schema->compatibility);
     if (*version == 0) check_syntax(plan, schema);
     if (*version == 0 && has_level && !body.null) check_compatibility(plan, schema, body);
-    if (*version != 0 && has_level) {
-        if (*version < latest)
-            declare_add_change(plan, DECLARE_SCHEMAS, DECLARE_KEEP, schema->subject)->reason =
-                "has a later version than the declared one";
-        return;
-    }
+    if (*version != 0 && *version < latest) refuse_earlier(plan, schema, *version);
+    if (*version != 0 && has_level) return;
     declare_add_change(plan, DECLARE_SCHEMAS, latest > 0 ? DECLARE_ALTER : DECLARE_CREATE,
                        schema->subject)
         ->item = schema;

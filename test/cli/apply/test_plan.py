@@ -172,6 +172,22 @@ def test_schemas_with_references(server, tmp_path):
         assert export(other) == exported
 
 
+@pytest.mark.parametrize("level", ["", ", compatibility: none"])
+def test_going_back_to_an_earlier_schema_fails_until_the_later_ones_are_deleted(server, level):
+    def file(number, more=""):
+        return f"schemas: {{s: {{type: json, schema: {{title: v{number}}}{more}}}}}"
+
+    for number in (1, 2, 3):
+        apply(server, file(number))
+    apply(server, file(1, level), "--check", status=1)
+    commands = re.findall("`dohle (.*)`", apply(server, file(1, level), status=1).stderr)
+    assert commands == ["schema delete s 2", "schema delete s 3"]
+    for command in commands:
+        server.dohle(f"{command} --yes")
+    apply(server, file(1, level))
+    apply(server, file(1, level), "--check")
+
+
 def test_a_reference_to_a_version_that_the_registry_lacks(empty):
     text = "schemas: {a: {type: json, schema: {}}, b: {type: json, schema: {}, references: {name: n, subject: a, version: 2}}}"
     assert 'remove the reference\'s "version"' in apply(empty, text, status=1).stderr
