@@ -51,6 +51,14 @@ class Files(Contents):
             is_strimzi = self.uses_strimzi and user in self.passwords
             (folder / f"{user}.yaml").write_text(json.dumps(self.kafka_user(user) if is_strimzi else self.native_user(user)))
 
+    def without(self, section):
+        """All in one document, from a template that has lost the section."""
+        topics = {name: {"partitions": topic.partitions} | ({} if section == "config" else {"config": topic.configs}) for name, topic in self.topics.items()}
+        users = [self.native_user(user) for user in sorted({*self.passwords, *(acl[0] for acl in self.acls)})]
+        document = {"prefix": PREFIX, "topics": topics, "users": {name: entry for user in users for name, entry in user["users"].items()},
+                    "acls": [acl for user in users for acl in user["acls"]]}
+        return json.dumps({key: value for key, value in document.items() if key != section})
+
     def native_user(self, user):
         return {"users": {user: {"mechanism": "SCRAM-SHA-512"}} if user in self.passwords else {},
                 "acls": [{"principal": f"User:{user}", kind: operation, "topic": topic} for who, kind, operation, topic in sorted(self.acls) if who == user],
@@ -87,6 +95,19 @@ def after_apply(cluster, files, options):
                     if kind == "allow" and not files.spares(topic)
                     and (("acls" in options and files.owns(topic)) or ("user-acls" in options and user in files.passwords))}
     return result
+
+
+def leaves_nothing(cluster, files, wanted, options):
+    """Whether an apply deletes topics, configs or ACLs of the prefix, or ACLs of a user, of which the files declare none."""
+    declared = [topic for name, topic in files.topics.items() if name.startswith(PREFIX)]
+    if not declared and cluster.topics.keys() - wanted.topics.keys():
+        return True
+    if not any(topic.configs for topic in declared) and any(cluster.topics[name].configs.keys() - wanted.topics[name].configs.keys()
+                                                            for name in files.topics.keys() & cluster.topics.keys()):
+        return True
+    users, has_acls = {acl[0] for acl in files.acls}, any(acl[3].startswith(PREFIX) for acl in files.acls)
+    return any((user in files.passwords and user not in users) or not (has_acls or (user in files.passwords and "user-acls" in options))
+               for user, *_ in cluster.acls - wanted.acls)
 
 
 def extras(cluster, files):

@@ -5,6 +5,7 @@ import time
 import batches
 import config_client
 import kmsg
+import rounds
 import sasl
 import topic_calls
 import topic_client
@@ -18,7 +19,8 @@ ANY_ACL = {"ResourceTypeFilter": 1, "ResourceNameFilter": None, "PatternTypeFilt
            "Operation": 1, "PermissionType": 1}
 DOWN = 3  # A registered broker that is stopped, so that a move to it stays in progress.
 SETTINGS = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS", "dohle.shards": 2,
-            "offsets.topic.replication.factor": 1, "auto.create.topics.enable": "false", "log.segment.delete.delay.ms": 1000}
+            "offsets.topic.replication.factor": 1, "auto.create.topics.enable": "false", "log.segment.delete.delay.ms": 1000,
+            "log.retention.check.interval.ms": 200, "log.initial.task.delay.ms": 0}
 
 
 @contextlib.contextmanager
@@ -89,9 +91,17 @@ class Outside:
                         {user: self.password_of(user, likely_passwords.get(user)) for user in self.users()}, acls, self.quotas())
 
     def write(self, name, values):
+        """The records are an hour old."""
         [leader] = [partition["LeaderId"] for partition in self.partitions()[name] if partition["PartitionIndex"] == 0]
         records = [batches.record(value.encode(), b"key", at) for at, value in enumerate(values)]
-        self.ask(*topic_calls.produce(name, {0: batches.batch(records, first_ms=int(time.time() * 1000))}, acks=-1), node=leader)
+        self.ask(*topic_calls.produce(name, {0: batches.batch(records, first_ms=int(time.time() - 3600) * 1000)}, acks=-1), node=leader)
+
+    def await_retention(self):
+        """Kafka does not tell when it has checked."""
+        self.cluster.settle()
+        for node in self.cluster[1], self.cluster[2]:
+            if node.kind == "dohle":
+                rounds.wait(node, rounds.RETENTION)
 
     def set_acl(self, acl, exists):
         user, kind, operation, topic = acl

@@ -1,4 +1,5 @@
 """A team edits its files and applies them, while others change the cluster by hand, move replicas and restart a broker.
+Now and then a file loses a section, or somebody gives a retention in the wrong unit.
 
 After every step, clients see exactly the model. So an apply has done all that the files and its options say and nothing else, and a refusal has
 changed nothing. A refusal needs a reason in the model, and its advice must work. A check that passes must name each difference that it tolerates.
@@ -17,7 +18,7 @@ import topic_client
 from dohle import check_dohle, run_dohle, until
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule, run_state_machine_as_test
-from model import EXCLUDED, PREFIX, Contents, Files, Topic, after_apply, after_start, extras
+from model import EXCLUDED, PREFIX, Contents, Files, Topic, after_apply, after_start, extras, leaves_nothing
 
 NAMES = [f"{PREFIX}orders", f"{PREFIX}prices", f"{EXCLUDED}orders", "mail"]
 TOPICS, USERS = st.sampled_from(NAMES), st.sampled_from(["alice", "bob"])
@@ -26,6 +27,7 @@ CONFIGS = st.tuples(st.sampled_from(["retention.ms", "max.message.bytes"]), st.s
 ACLS = st.tuples(USERS, st.sampled_from(["allow", "allow", "deny"]), st.sampled_from(["read", "write"]), st.sampled_from([*NAMES, "*"]))
 RATES, PASSWORDS = st.sampled_from([1000000, 2000000, None]), st.sampled_from([*outside.PASSWORDS, None])
 RECORDS = st.lists(st.sampled_from(["coffee", "milk", "tea"]), unique=True, max_size=2).map(sorted)
+WEEK_S = "604800"
 POSITIONS = st.integers(0, 7)
 OPTIONS = st.sets(st.sampled_from(["topics", "configs", "acls", "user-acls", "--set-passwords"]), max_size=3).map(sorted)
 
@@ -155,7 +157,7 @@ class Team(RuleBasedStateMachine):
         vars(self.model).update(vars(contents))
 
     def dohle(self, *words, **options):
-        done = run_dohle(*words, "-b", self.view.cluster[1].address, "--timeout", 60, env=os.environ | self.files.variables(), **options)
+        done = run_dohle(*words, "-b", self.view.cluster[1].address, "--timeout", 60, env=os.environ | self.files.variables(), **{"input": ""} | options)
         hypothesis.note(f"$ dohle {' '.join(map(str, words))}  # exit {done.returncode}\n{done.stdout}{done.stderr}")
         return done
 
@@ -220,8 +222,8 @@ class Team(RuleBasedStateMachine):
     def apply(self, options, follows_advice):
         wanted = after_apply(self.model, self.files, options)
         has_no_topic = not any(name.startswith(PREFIX) for name in self.files.topics)
-        loses_topics, loses_acls = self.model.topics.keys() - wanted.topics.keys(), self.model.acls - wanted.acls
-        must_refuse = self.obstacles() or (has_no_topic and loses_topics)
+        loses_acls = self.model.acls - wanted.acls
+        must_refuse = self.obstacles() or leaves_nothing(self.model, self.files, wanted, options)
         done, more = self.run_apply(options, "--yes"), []
         assert done.returncode != 0 or not must_refuse, "an apply went ahead that had to be refused"
         if done.returncode != 0:
@@ -241,6 +243,41 @@ class Team(RuleBasedStateMachine):
         again = self.run_apply([option for option in options if option != "--set-passwords"], "--yes")
         assert again.returncode == 0 and again.stdout.endswith("nothing to change\n"), "a second apply changes something"
         self.require_extras(again)
+
+    @rule(section=st.sampled_from(["topics", "config", "acls"]))
+    def drop_a_section(self, section):
+        """A job that deletes without asking gets a file without the section. Nothing may go."""
+        self.apply([], follows_advice=True)
+        kinds = self.usable({"topics": ["topics"], "config": ["configs"], "acls": ["acls", "user-acls"]}[section])
+        done = self.dohle("apply", "-", *(f"--delete-extra={kind}" for kind in kinds), "--yes", input=self.files.without(section))
+        assert done.returncode == 0 or (done.returncode == 1 and "--allow-empty" in done.stderr), f"an apply was refused without a reason: {done.stderr}"
+        self.counts[f"dropped sections with exit {done.returncode}"] += 1
+
+    @rule(name=FIRST_TOPICS, command=st.sampled_from(["apply", "topic alter", "cluster set"]), is_in_use=st.sampled_from([True, True, False]))
+    def slip_in_a_unit(self, name, command, is_in_use):
+        """Somebody gives a week in seconds, confirms nothing, and notices it a little later. No record may go meanwhile."""
+        Editor(self.files).topic(name)
+        self.apply([], follows_advice=True)
+        if is_in_use:
+            self.administrator.write(name)
+        declared, before = dict(self.files.topics[name].configs), self.model.topics[name].configs.get("retention.ms")
+        if command == "apply":
+            self.files.topics[name].configs["retention.ms"] = WEEK_S
+            done = self.run_apply([])
+            self.files.topics[name].configs = declared
+        else:
+            done = self.dohle(*command.split(), *([name, f"--config=retention.ms={WEEK_S}"] if command == "topic alter" else [f"log.retention.ms={WEEK_S}"]))
+        self.counts[f"slips with exit {done.returncode}"] += 1
+        if done.returncode != 0:
+            affected = self.model.topics.values() if command == "cluster set" else [self.model.topics[name]]
+            assert done.returncode == 2 and "--yes" in done.stderr, f"a change was refused without a reason: {done.stderr}"
+            assert any(value.isdigit() for topic in affected for value in topic.values), "a change that deletes nothing needs --yes"
+            return
+        self.view.await_retention()
+        if command == "cluster set":
+            config_client.alter(self.view.cluster, config_client.BROKER, "", {"log.retention.ms": None})
+        else:
+            self.administrator.set_config(name, ("retention.ms", before))
 
     def require_extras(self, done):
         lines = [re.split(r":? |, |=(?=\d)", line) for line in done.stdout.splitlines()]
