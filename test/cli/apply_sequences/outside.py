@@ -63,6 +63,8 @@ class Outside:
         values = []
         for leader in {partition["LeaderId"] for partition in partitions}:
             led = [partition["PartitionIndex"] for partition in partitions if partition["LeaderId"] == leader]
+            [starts] = self.ask(*topic_calls.list_offsets(name, led, -2), node=leader)["Topics"]
+            assert not any(start["Offset"] for start in starts["Partitions"]), f"{name} has lost records: {starts}"
             for found in self.ask(*topic_calls.fetch(name, led), node=leader)["Responses"][0]["Partitions"]:
                 values += [record.value.decode() for data in batches.split(found["Records"] or b"") for record in batches.Batch(data).records()]
         configs = {key: entry["Value"] for key, entry in config_client.describe(self.cluster[1], config_client.TOPIC, name).items()
