@@ -5,11 +5,14 @@
 
 #include "admin/talk_route.h"
 #include "gen/api/repeat.h"
+#include "gen/metadata_request.h"
 
 /* A listener with other security settings closes every connection, and so does a proxy whose broker
  * is down. These limits keep a command from waiting for them until its timeout. */
 #define DROPPED_ATTEMPTS_MAX 4
 #define FIRST_LOSSES_MAX     5
+
+#define METADATA_WITH_RELIABLE_EPOCHS 9
 
 void retry_end(struct talk *talk, struct talk_call *call, enum talk_state state)
 {
@@ -92,6 +95,19 @@ static bool is_ambiguous(int16_t error)
            error == KAFKA_COORDINATOR_NOT_AVAILABLE;
 }
 
+/* After a reassignment, Kafka 2.1 to 2.3 report a leader epoch that the leader rejects as outdated
+ * (KAFKA-9212). Java's client ignores their epochs too. */
+static void drop_unreliable_epochs(const struct talk_call *call, const void *response)
+{
+    const struct metadata_response *metadata = response;
+    if (response == NULL || call->question.request != &wire_metadata_request ||
+        call->progress.version >= METADATA_WITH_RELIABLE_EPOCHS)
+        return;
+    for (int32_t t = 0; t < metadata->topics.count; t++)
+        for (int32_t p = 0; p < metadata->topics.items[t].partitions.count; p++)
+            metadata->topics.items[t].partitions.items[p].leader_epoch = -1;
+}
+
 void retry_after_response(struct talk *talk, struct talk_call *call, const void *response)
 {
     int64_t now_ms = talk_now_ms(talk);
@@ -108,6 +124,7 @@ void retry_after_response(struct talk *talk, struct talk_call *call, const void 
         return;
     if (now_ms - call->progress.attempt_ms > call->progress.wait_ms / 4 * 3 + call->long_poll_ms)
         charge(talk, call, now_ms);
+    drop_unreliable_epochs(call, response);
     call->response = response;
     retry_end(talk, call, TALK_RESPONDED);
 }

@@ -1,5 +1,6 @@
 """A cluster of Apache Kafka in ZooKeeper mode, with ACLs. Clients log in with SCRAM over TLS, and the test's setup uses a plaintext listener."""
 import contextlib
+import json
 import subprocess
 from pathlib import Path
 
@@ -88,6 +89,17 @@ class OldKafka(contextlib.ExitStack):
     def kafka_configs(self, *words):
         return subprocess.run([*self.java, "kafka.admin.ConfigCommand", "--zookeeper", self.zookeeper, *words], check=True, capture_output=True,
                               text=True).stdout
+
+    def reassign(self, topic, replicas):
+        """Gives partition 0 these replicas, with Kafka's own tool."""
+        plan = self.folder / "plan.json"
+        plan.write_text(json.dumps({"version": 1, "partitions": [{"topic": topic, "partition": 0, "replicas": replicas}]}))
+        server = ("--zookeeper", self.zookeeper) if number_of(self.version) < (3, 0) else ("--bootstrap-server", self.address)
+        subprocess.run([*self.java, "kafka.admin.ReassignPartitionsCommand", *server, "--execute", "--reassignment-json-file", plan], check=True,
+                       capture_output=True)
+        wait_for("the reassignment", lambda: all(
+            ask(broker, "Metadata", 4, {"Topics": [{"Name": topic}]})["Topics"][0]["Partitions"][0]["ReplicaNodes"] == replicas for broker in self.brokers),
+                 READY_SECONDS)
 
     def add_user(self, name, password, *configs):
         """`configs` are quotas, such as "producer_byte_rate=1000". From 3.0 on, the tool no longer writes those to ZooKeeper."""
