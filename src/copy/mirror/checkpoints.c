@@ -20,7 +20,8 @@ static int16_t fetch(struct brokers *brokers, struct arena *arena, struct mirror
 enum copy_result mirror_read_checkpoints(struct mirror *mirror)
 {
     int16_t error = fetch(&mirror->to, &mirror->arena, &mirror->checkpoints);
-    if (error == KAFKA_COORDINATOR_NOT_AVAILABLE && mirror->is_forced &&
+    if (error == KAFKA_COORDINATOR_NOT_AVAILABLE && mirror->operation == MIRROR_PROMOTE &&
+        mirror->job->options.from == NULL &&
         readiness_is_offline(&mirror->to.talk, VIEW("__consumer_offsets"))) {
         copy_warn(
             mirror->job,

@@ -485,8 +485,9 @@ static enum copy_result compare_earlier_batches(struct mirror *mirror)
     struct comparison all = {.mirror = mirror};
     backup_foreach (topic, mirror->topics) {
         if (!mirror_lacks_id(topic)) continue;
-        bool has_changes = mirror->sets_configs && (topic->missing_partitions > 0 ||
-                                                    mirror_config_changes(mirror, topic).count > 0);
+        bool has_changes =
+            mirror_is_run(mirror) &&
+            (topic->missing_partitions > 0 || mirror_config_changes(mirror, topic).count > 0);
         backup_foreach (partition, topic->source->partitions)
             add_earlier_batch(&all, topic, partition, has_changes);
     }

@@ -215,7 +215,7 @@ int demote_plan(struct mirror *mirror)
 {
     struct copy_job *job = mirror->job;
     struct plan plan = {.mirror = mirror};
-    mirror->is_demotion = true;
+    mirror->operation = MIRROR_DEMOTE;
     if (!brokers_retry(&mirror->to, restore_check_administrator, &mirror->to) ||
         stored_options_reverse(mirror, &plan.options) != JOB_OK ||
         !brokers_retry(&mirror->to, compare, &plan))

@@ -40,7 +40,7 @@ void differences_begin(const struct mirror *mirror, struct mirror_topic *topic)
 {
     topic->differences = topic->stored.differences;
     topic->choice = choice_of_options(mirror->job);
-    if (mirror->sets_configs || !mirror_has_copy(topic)) return;
+    if (mirror_is_run(mirror) || !mirror_has_copy(topic)) return;
     topic->choice =
         either(topic->choice,
                mirror_checkpoints_report(&mirror->checkpoints, topic->stored.mirror_id).choice);
@@ -254,7 +254,7 @@ static bool is_due(const struct mirror *mirror)
 static bool knows_selection(const struct mirror *mirror)
 {
     const struct copy_options *options = &mirror->job->options;
-    if (mirror->sets_configs || mirror->options.size > 0 ||
+    if (mirror_is_run(mirror) || mirror->options.size > 0 ||
         options->topic.count + options->group.count > 0)
         return true;
     backup_foreach (topic, mirror->topics)

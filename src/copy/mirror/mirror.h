@@ -104,8 +104,17 @@ struct leftovers {
     uint32_t unknown;     /* A bit for each mirror_difference that this user may not check. */
 };
 
+enum mirror_operation {
+    MIRROR_STATUS,
+    MIRROR_RUN,
+    MIRROR_DRY_RUN,
+    MIRROR_PROMOTE, /* With or without the source. */
+    MIRROR_DEMOTE,
+};
+
 struct mirror {
     struct copy_job *job;
+    enum mirror_operation operation;
     struct brokers from, to;
     struct copier copier;
     struct view source_id; /* The source's cluster id at the first survey; in `job->arena`. */
@@ -131,13 +140,15 @@ struct mirror {
     int64_t groups_read_ms; /* Its next `groups_ms`, or 0 if that read cannot be copied whole. */
     uint32_t names_bytes;   /* The room for the names of missing topics. */
     bool omits_options;     /* They do not fit into the report. */
-    bool sets_configs;      /* It is `dohle mirror run`. */
     int64_t inspected_ms;   /* Of the last differences_inspect(); monotonic. 0: none was made. */
     uint32_t hidden;        /* The differences that it has found for all topics. */
-    bool is_dry_run;        /* A survey does not make the cluster create its offsets topic. */
-    bool is_demotion;       /* A survey reads `reverse` in any case. */
-    bool is_forced;         /* A survey does without checkpoints whose partition is offline. */
 };
+
+/* Whether the command line has the mirror's options. The other commands inherit them. */
+static inline bool mirror_is_run(const struct mirror *mirror)
+{
+    return mirror->operation == MIRROR_RUN || mirror->operation == MIRROR_DRY_RUN;
+}
 
 /* ---- session.c ------------------------------------------------------------------------------- */
 

@@ -359,7 +359,7 @@ static enum copy_result open_topics(void *context)
 int promote_plan(struct mirror *mirror, struct promotion *out)
 {
     *out = (struct promotion){.mirror = mirror};
-    mirror->is_forced = mirror->job->options.from == NULL;
+    mirror->operation = MIRROR_PROMOTE;
     int code = stored_options_inherit(mirror, STORED_FOR_PROMOTION);
     if (code == JOB_OK) code = mirror_prepare_copy(mirror);
     if (code != JOB_OK) return code;

@@ -73,7 +73,7 @@ void mirror_begin_report(struct mirror *mirror)
         report->groups_ms = stored.groups_ms < mirror->surveyed_ms ? stored.groups_ms : 0;
         report->acls_ms = stored.acls_ms < mirror->surveyed_ms ? stored.acls_ms : 0;
     }
-    if (mirror->sets_configs && mirror->options.size == 0)
+    if (mirror_is_run(mirror) && mirror->options.size == 0)
         mirror->options = stored_options_encode(mirror);
     report->surveyed_ms = mirror->surveyed_ms;
     report->choice = differences_choice(mirror);

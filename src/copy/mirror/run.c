@@ -199,7 +199,7 @@ int mirror_run(struct mirror *mirror, int64_t interval_ms, mirror_observer *obse
 {
     struct run run = {mirror, interval_ms, observer, .context = context};
     mirror->report.interval_ms = interval_ms;
-    mirror->sets_configs = true;
+    mirror->operation = MIRROR_RUN;
     if (interval_ms > 0) return follow(&run);
     if (brokers_retry(&mirror->to, copy_once, &run) && notify(&run, mirror->streams.round) &&
         run.problem_count == 0 && selection_unmatched_topic(mirror->job, &mirror->source) == NULL)

@@ -204,7 +204,8 @@ static bool has_been_source(const struct mirror *mirror)
     backup_foreach (topic, mirror->topics)
         if (topic->source != NULL &&
             (topic->state == MIRROR_CONFLICT || topic->state == MIRROR_DEMOTING) &&
-            (mirror->is_demotion || mirror_range_of(&mirror->from, topic->source->name) > 0))
+            (mirror->operation == MIRROR_DEMOTE ||
+             mirror_range_of(&mirror->from, topic->source->name) > 0))
             return true;
     return false;
 }
@@ -236,11 +237,11 @@ enum copy_result mirror_survey(struct mirror *mirror)
         return COPY_FAILED;
     sort_out_renamed(mirror);
     result = find_hidden(mirror);
-    bool may_read = !mirror->is_dry_run ||
+    bool may_read = mirror->operation != MIRROR_DRY_RUN ||
                     talk_find_topic(&mirror->to.talk, VIEW("__consumer_offsets")) != NULL;
     if (result == COPY_OK && mirror->topics.count > 0 && may_read)
         result = mirror_read_checkpoints(mirror);
-    if (result == COPY_OK && has_been_source(mirror) && !mirror->is_dry_run)
+    if (result == COPY_OK && has_been_source(mirror) && mirror->operation != MIRROR_DRY_RUN)
         result = mirror_of_source(
             mirror, mirror_peek_checkpoints(&mirror->from, &mirror->arena, &mirror->reverse));
     if (result != COPY_OK) return result;
@@ -259,7 +260,8 @@ static struct backup_topic wanted_topic(struct mirror *mirror, const struct mirr
     struct backup_topic wanted = *topic->source;
     wanted.configs = (backup_pairs){0};
     backup_foreach (config, topic->source->configs)
-        if ((topic->local == NULL && !mirror->is_dry_run) || restore_config_applies(config))
+        if ((topic->local == NULL && mirror->operation != MIRROR_DRY_RUN) ||
+            restore_config_applies(config))
             *BACKUP_ADD(&mirror->arena, wanted.configs) = *config;
     int code = restore_configure_topic(mirror->job, &mirror->arena, &wanted);
     assert(code == JOB_OK); /* mirror_prepare_copy() has checked the options. */
@@ -522,9 +524,9 @@ static bool is_confirmed(const struct mirror *mirror, const struct mirror_topic 
 static enum copy_result update_topic(struct mirror *mirror, struct mirror_topic *topic)
 {
     enum copy_result result = COPY_OK;
-    if (mirror->sets_configs || has_outdated_configs(mirror, topic))
+    if (mirror_is_run(mirror) || has_outdated_configs(mirror, topic))
         result = update_configs(mirror, topic);
-    if (result == COPY_FAILED && !mirror->sets_configs) result = COPY_OK; /* It is a difference. */
+    if (result == COPY_FAILED && !mirror_is_run(mirror)) result = COPY_OK; /* It is a difference. */
     if (result == COPY_RETRY || topic->missing_partitions == 0) return result;
     enum copy_result added = add_partitions(&mirror->to, topic);
     if (added == COPY_FAILED) topic->obstacle = CONDITION_REFUSED;
@@ -536,7 +538,7 @@ enum copy_result mirror_update_topics(struct mirror *mirror)
     enum copy_result worst = reload_before_changes(mirror);
     backup_foreach (topic, mirror->topics) {
         /* A promotion's report replaces the mirror's, so a repetition would not know. */
-        if (!mirror->sets_configs && !knows_overrides(mirror, topic)) topic->configs_hash = 0;
+        if (!mirror_is_run(mirror) && !knows_overrides(mirror, topic)) topic->configs_hash = 0;
         if (topic->state == MIRROR_FOLLOWING && worst != COPY_RETRY && is_confirmed(mirror, topic))
             worst = copier_worse(worst, update_topic(mirror, topic));
     }

@@ -152,7 +152,7 @@ int preview_run(struct mirror *mirror)
 {
     struct preview preview = {.mirror = mirror};
     struct copy_job *job = mirror->job;
-    mirror->is_dry_run = mirror->sets_configs = true;
+    mirror->operation = MIRROR_DRY_RUN;
     if (!brokers_retry(&mirror->to, find_all, &preview)) return JOB_FAILED;
     copy_print(job, "selected in the source: topics %u, groups %u", mirror->source.topics.count,
                mirror->source.groups.count);

@@ -190,7 +190,7 @@ static enum copy_result read_login(struct mirror *mirror)
 {
     struct default_access here;
     if (mirror->login.size > 0) return COPY_OK;
-    if (!mirror->sets_configs) {
+    if (!mirror_is_run(mirror)) {
         backup_pairs options = stored_options_decode(&mirror->job->arena, mirror->options);
         mirror->login = backup_value(&options, VIEW("login"));
         return COPY_OK;
@@ -238,7 +238,7 @@ uint64_t leftovers_hash(const struct mirror *mirror)
 enum copy_result leftovers_find(struct mirror *mirror)
 {
     const struct leftovers *found = &mirror->leftovers;
-    if (mirror->options.size == 0 && !mirror->sets_configs) return COPY_OK;
+    if (mirror->options.size == 0 && !mirror_is_run(mirror)) return COPY_OK;
     /* A cluster with writable topics of the source may be the one in use. */
     if (mirror->promoted_count > 0 || mirror->topics.count == 0) return COPY_OK;
     find_topics(mirror);
@@ -253,7 +253,7 @@ enum copy_result leftovers_find(struct mirror *mirror)
                            (uint32_t)(found->topics.count > 0) << DIFFERENCE_EXTRA_TOPICS |
                            (uint32_t)(found->offsets.count > 0) << DIFFERENCE_EXTRA_GROUPS;
     /* The mirror's own user may have seen what this command's cannot. */
-    uint32_t replaced = LEFTOVER_DIFFERENCES & ~(mirror->sets_configs ? 0 : found->unknown);
+    uint32_t replaced = LEFTOVER_DIFFERENCES & ~(mirror_is_run(mirror) ? 0 : found->unknown);
     backup_foreach (topic, mirror->topics)
         if (topic->state == MIRROR_FOLLOWING)
             topic->differences = (topic->differences & ~replaced) | differences;
