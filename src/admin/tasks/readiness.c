@@ -350,7 +350,6 @@ struct readiness_verdict readiness_decide(const struct readiness *readiness, int
                         &verdict);
         worst = MAX(worst, severity);
         verdict.failed_count += has_failed;
-        verdict.leftover_count += is_leftover(topic);
         verdict.late_count += late < READINESS_PARTS;
         for (enum readiness_part part = 0; part < READINESS_PARTS; part++)
             if (topic->copied_ms[part] != MIRROR_LEFT_OUT &&

@@ -76,7 +76,6 @@ MUST_USE bool readiness_read_or_add_gap(struct talk *talk,
 struct readiness_verdict {
     bool is_ready;
     uint32_t failed_count;              /* Topics that need the operator. */
-    uint32_t leftover_count;            /* Those of them that lack nothing of the source. */
     uint32_t late_count;                /* Topics with an unknown lag, or one above the limit. */
     int64_t copied_ms[READINESS_PARTS]; /* The earliest of all topics. */
     char reason[500];                   /* One cause, unless it is ready. */

@@ -115,12 +115,12 @@ static int run_on(struct cli *cli, struct mirror *mirror)
     remedies_print_leftovers(mirror);
     if (verdict.late_count > 0 && verdict.failed_count == 0 && !cli_has(cli, "json"))
         cli_hint(cli, "the mirror's command is `%s`", remedies_run(mirror));
-    if (seconds > 0 && verdict.late_count > 0)
+    if (verdict.late_count > 0)
         return cli_fail(
             cli, CLI_FAILED,
-            "the lag of %u of the topics is unknown or above %lld s; check that `dohle mirror run` is running, and read its output",
-            verdict.late_count, seconds);
-    return verdict.failed_count == (seconds > 0 ? 0 : verdict.leftover_count) ? CLI_OK : CLI_FAILED;
+            "the lag of %u of the topics is unknown or above the limit; check that `dohle mirror run` is running, and read its output",
+            verdict.late_count);
+    return verdict.is_ready ? CLI_OK : CLI_FAILED;
 }
 
 static int run(struct cli *cli)
@@ -133,7 +133,7 @@ static const struct cli_option options[] = {
     CLI_OPTION("max-lag",
                0,
                "SECONDS",
-               "Fail if it is not ready, or if anything is further behind."),
+               "How far behind it may be (default: 300, or three intervals)."),
     CLI_FLAG("json", 'j', "Print a line of JSON for each topic."),
     CLI_OPTIONS_END,
 };
@@ -143,9 +143,8 @@ const struct cli_command command_mirror_status = {
     .name = "mirror status",
     .summary = "show the lag of mirror topics",
     .arguments = "[--from HOST:PORT] [--max-lag SECONDS]",
-    .about =
-        "Says whether the cluster is ready for a failover. Fails if a topic or partition is not being "
-        "mirrored. Without --from, the lag is the time since the topic was last recorded as up to date.",
+    .about = "Says whether the cluster is ready for a failover, and fails if it is not. "
+             "Without --from, the lag is the time since the topic was last recorded as up to date.",
     .options = options,
     .run = run,
     .examples = "# Fail if the standby cluster is more than five minutes behind.\n"

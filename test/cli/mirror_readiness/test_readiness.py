@@ -14,7 +14,7 @@ import config_client
 import holds
 import manual
 import problems
-from dohle import DOHLE, Node, run_dohle, until
+from dohle import DOHLE, Node, check_dohle, run_dohle, until
 from nodes import Cluster
 from secured import PASSWORD, Secured, acl
 from support import SMALL, accepted, backup, batch, commit, committed, contents, dohle, mirror, new_archive, offset, restore, running, write
@@ -143,7 +143,7 @@ def test_each_part_grows_old(prod, standby, part, words):
     mirror("run", prod, standby, "--once")
     age(standby, "orders", *words)
     assert f"not ready: the {part} of" in alone("status", standby, "--max-lag", 3600, status=1)
-    assert json.loads(alone("status", standby, "--json"))["ready"] is False
+    assert json.loads(check_dohle("mirror", "status", "-b", standby.address, "--json", status=1).stdout)["ready"] is False
     assert part in str(problems.await_present("mirror-not-ready", "-b", standby.address))
     if part != "records":
         mirror("status", prod, standby, "--max-lag", 3600, status=1)
@@ -525,7 +525,7 @@ def test_a_topic_that_the_copied_acls_reveal_is_not_refused(unequal, tmp_path, c
     prod, standby = unequal
     address, login = login_of(standby, "carol", tmp_path)
     standby.grant(acl("bob", "Read Topic orders"))
-    assert "pending" in mirror("status", prod[1], address, "-F", login)
+    assert "pending" in mirror("status", prod[1], address, "-F", login, status=1)
     if command == "restore":
         backup(archive := new_archive(), prod[1])
         restore(archive, address, "-F", login)
