@@ -133,14 +133,10 @@ static void overtake_backlog(struct script *s)
     script_phase(drill, "a partition overtakes a backlog");
     for (int64_t end = end_of(s->from, SITE_ORDERS_0); end_of(s->to, SITE_ORDERS_0) < end;)
         caller_sleep(&drill->admin, 200);
-    int64_t group_offset = promise_begin(drill, s->from).logs[SITE_ORDERS_0].group_offset;
-    caller_use(&drill->admin, s->to);
-    while (group_offset > 0 && caller_fetch_offset(&drill->admin, "", SITE_ORDERS_0) < group_offset)
-        caller_sleep(&drill->admin, 200);
-    int64_t copied_offset = caller_fetch_offset(&drill->admin, "", SITE_ORDERS_1);
     if (end_of(s->to, SITE_ORDERS_1) >= backlog_end)
-        script_abort(drill,
-                     "a partition or its group offset has waited for the backlog of another");
+        script_abort(drill, "a partition has waited for the backlog of another");
+    caller_use(&drill->admin, s->to);
+    int64_t copied_offset = caller_fetch_offset(&drill->admin, "", SITE_ORDERS_1);
     if (copied_offset > end_of(s->to, SITE_ORDERS_1))
         script_abort(drill, "a group's offset is ahead of the records");
     stop_mirror(s);

@@ -1,9 +1,7 @@
 /* groups.c - copies the offsets of the source's groups that have changed.
  *
  * An application may have written its output to any topic. So offsets wait until all partitions
- * have reached a round that began after the offsets were read. If that takes long, they are read
- * again and committed early, each as far as its own partition is copied. Only the groups of
- * dependent_groups.h keep waiting.
+ * have reached a round that began after the offsets were read.
  *
  * The mirror's commits have no leader epoch, and a broker gives one to every other commit on a
  * copy. That shows which offsets belong to local consumers. Each commit also names the offset that
@@ -14,7 +12,6 @@
 #include "base/sort.h"
 #include "copy/cluster/capture.h"
 #include "copy/cluster/pipeline.h"
-#include "copy/mirror/dependent_groups.h"
 #include "copy/mirror/differences.h"
 #include "copy/mirror/standby/remedies.h"
 #include "copy/restore/restore.h"
@@ -22,7 +19,6 @@
 #include "text/view_text.h"
 
 #define RECOMMIT_MS 600000 /* The offsets of a group without members expire. */
-#define EARLY_MS    1000   /* How long all offsets wait for other partitions. */
 #define WARNING_MS  60000  /* How long offsets wait before a warning, and between two. */
 
 static int compare_hashes(const void *first, const void *second)
@@ -50,20 +46,12 @@ static void warn_about_group(struct mirror *mirror, struct view id, const char *
     copy_warn(mirror->job, "group \"%.*s\" keeps its offsets, because %s", VIEW_ARG(id), reason);
 }
 
-static void warn_about_wait(struct mirror *mirror, struct view id)
+static void warn_about_wait(struct mirror *mirror)
 {
-    int64_t now_ms = copy_now_ms(mirror->job);
-    if (mirror->streams.mode == STREAMS_FOLLOW && now_ms - mirror->groups.early_ms < WARNING_MS)
-        return;
-    if (mirror->groups.warned_ms != 0 && now_ms - mirror->groups.warned_ms < WARNING_MS) return;
-    mirror->groups.warned_ms = now_ms;
+    mirror->groups.warning_ms = copy_now_ms(mirror->job) + WARNING_MS;
     copy_warn(
         mirror->job,
-        "group offsets wait for topics that are behind or have stopped, if the group may use transactions or Kafka Streams, like \"%.*s\"; see `dohle mirror status`, and use --exclude-topic to leave a topic out",
-        VIEW_ARG(id));
-    copy_hint(
-        mirror->job,
-        "with Read on __consumer_offsets in the source, fewer groups without transactions wait");
+        "group offsets wait for topics that are behind or have stopped; see `dohle mirror status`, and use --exclude-topic to leave a topic out");
 }
 
 /* After a step of the read at `groups_read_ms`. Returns its result. */
@@ -270,16 +258,14 @@ static enum copy_result read_for_round(struct mirror *mirror)
 {
     struct mirror_groups *groups = &mirror->groups;
     groups->removed_count = mirror->streams.removed_count;
-    groups->read_ms = copy_now_ms(mirror->job);
     mirror->groups_read_ms = copy_wall_ms(mirror->job);
-    groups->overtaken_count = 0;
     struct group_read previous = groups->read;
     enum copy_result read = read_changed(mirror, &groups->read);
     read = copier_worse(read, plan_commits(mirror, &groups->read, &previous));
     arena_free(&previous.arena);
     differences_take_groups(mirror, &groups->read, read);
     if (groups->read.changed.groups.count == 0) {
-        groups->early_ms = 0;
+        groups->warning_ms = 0;
         return read;
     }
     backup_foreach (topic, mirror->topics) {
@@ -408,84 +394,17 @@ static enum copy_result commit_read(struct mirror *mirror, struct group_read *re
     return result;
 }
 
-/* ---- committing early ------------------------------------------------------------------------ */
-
-/* Whether the offset is one of the log that is being copied, which was not recreated or truncated.
- */
-static bool is_of_copied_log(const struct mirror *mirror, const struct backup_offset *offset)
-{
-    const struct talk *talk = &mirror->from.talk;
-    const struct stream_partition *stream = stream_of(mirror, offset);
-    const partition_metadata *source = talk_find_partition(talk, offset->topic, stream->index);
-    return source != NULL && source->leader_epoch <= stream->copy.leader_epoch &&
-           uuid_equal(talk_find_topic(talk, offset->topic)->topic_id, stream->topic->id);
-}
-
-/* The older offsets that wait must not replace those that are committed early. */
-static void overtake(struct mirror_groups *groups, struct view id)
-{
-    const struct backup_group *older = capture_find_group(&groups->read.changed, id);
-    if (older == NULL || older->offsets.count == 0) return;
-    ptrdiff_t index = older - groups->read.changed.groups.items;
-    groups->read.changed.groups.items[index].offsets.count = 0;
-    groups->read.hashes[index] = 0;
-    groups->overtaken_count++;
-}
-
-/* Leaves in `changed` the offsets that need only their own partitions. */
-static enum copy_result keep_independent(struct mirror *mirror, struct group_read *read)
-{
-    struct dependent_groups dependent;
-    uint32_t kept = 0;
-    if (read->changed.groups.count == 0) return COPY_OK;
-    enum copy_result result = mirror_renew_source(mirror);
-    if (result != COPY_OK) {
-        read->changed.groups.count = 0;
-        return result;
-    }
-    result =
-        mirror_of_source(mirror, dependent_groups_find(&mirror->from, &read->arena, &dependent));
-    backup_foreach (group, read->changed.groups) {
-        if (dependent_groups_has(&dependent, group->id)) {
-            warn_about_wait(mirror, group->id);
-            continue;
-        }
-        uint32_t count = 0;
-        backup_foreach (offset, group->offsets)
-            if (is_of_copied_log(mirror, offset)) group->offsets.items[count++] = *offset;
-        group->offsets.count = count;
-        overtake(&mirror->groups, group->id);
-        read->changed.groups.items[kept++] = *group;
-    }
-    read->changed.groups.count = kept;
-    return result;
-}
-
-static enum copy_result copy_early(struct mirror *mirror)
-{
-    struct group_read read;
-    if (copy_is_stopping(mirror->job)) return COPY_FAILED;
-    enum copy_result result = read_changed(mirror, &read);
-    result = copier_worse(result, keep_independent(mirror, &read));
-    result = copier_worse(result, plan_commits(mirror, &read, &mirror->groups.read));
-    result = copier_worse(result, commit_read(mirror, &read));
-    arena_free(&read.arena);
-    return result;
-}
-
 /* ---- the steps ------------------------------------------------------------------------------- */
 
 enum copy_result mirror_read_groups(struct mirror *mirror)
 {
     struct mirror_groups *groups = &mirror->groups;
     int64_t now_ms = copy_now_ms(mirror->job);
-    enum copy_result result = COPY_OK;
     if (groups->removed_count != mirror->streams.removed_count) groups->round = 0;
-    if (groups->early_ms == 0) groups->early_ms = now_ms + EARLY_MS;
-    if (mirror->streams.mode == STREAMS_FOLLOW && now_ms >= groups->early_ms)
-        result = copy_early(mirror);
-    if (groups->round != 0 || groups->lacks_topics) return result;
-    return copier_worse(result, report_step(mirror, read_for_round(mirror)));
+    if (groups->warning_ms == 0) groups->warning_ms = now_ms + WARNING_MS;
+    if (now_ms >= groups->warning_ms) warn_about_wait(mirror);
+    if (groups->round != 0 || groups->lacks_topics) return COPY_OK;
+    return report_step(mirror, read_for_round(mirror));
 }
 
 static bool has_reached_round(const struct mirror *mirror)
@@ -502,12 +421,11 @@ enum copy_result mirror_commit_groups(struct mirror *mirror)
     if (!has_reached_round(mirror)) {
         /* Streams that end at their goals get no further. */
         bool is_final = mirror->streams.mode == STREAMS_TO_GOAL && !groups->lacks_topics;
-        return is_final && groups->early_ms != 0 ? copy_early(mirror) : COPY_OK;
+        if (is_final && groups->warning_ms != 0) warn_about_wait(mirror);
+        return COPY_OK;
     }
     enum copy_result result = commit_read(mirror, &groups->read);
-    /* Their early offsets may have been limited to what was copied then. */
-    if (groups->overtaken_count > 0) result = copier_worse(result, copy_early(mirror));
     groups->round = 0;
-    groups->early_ms = 0;
+    groups->warning_ms = 0;
     return report_step(mirror, result);
 }

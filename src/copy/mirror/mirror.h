@@ -85,15 +85,13 @@ struct mirror_groups {
         read;       /* Made before `round` began; waits until the records have reached it. */
     uint64_t round; /* 0: none are waiting. */
     uint64_t removed_count; /* That of the streams then. */
-    int64_t early_ms; /* From when offsets go ahead of other partitions; monotonic. 0: none wait. */
-    uint32_t overtaken_count; /* Groups that have been taken out of `read` for that. */
-    struct arena arena;       /* Of the next two members. */
+    int64_t warning_ms;     /* When a warning about their wait is due; monotonic. 0: none wait. */
+    struct arena arena;     /* Of the next two members. */
     /* Hashes of the offsets that were copied and of the warnings; `earlier` is the last read's,
      * sorted. */
     BACKUP_LIST(uint64_t) known, earlier;
     int64_t recommit_ms; /* When unchanged groups are copied again; monotonic. */
     bool lacks_topics;   /* The last survey has found topics that the next one will follow. */
-    int64_t read_ms, warned_ms; /* Monotonic. */
 };
 
 /* See standby/leftovers.h. */
@@ -314,8 +312,7 @@ MUST_USE enum copy_result mirror_follow_log_starts(struct mirror *mirror);
 /* After a survey: starts the streams, waits for the round, and commits groups and checkpoints. */
 MUST_USE enum copy_result mirror_sync(struct mirror *mirror);
 
-/* Reads the offsets for the topics in `copy`, which wait for the next round. While earlier ones
- * are overdue, it copies those that need only their own partitions. */
+/* Reads the offsets for the topics in `copy`, which wait for the next round. */
 MUST_USE enum copy_result mirror_read_groups(struct mirror *mirror);
 
 /* Commits those offsets if the records have reached that round. */

@@ -335,7 +335,8 @@ def test_partitions_that_cannot_be_added_do_not_stop_the_others(prod, faulty, er
     commit(prod, "billing", "orders", 3)
     accepted(prod, "OffsetCommit", 8, {"GroupId": "billing", "Topics": [{"Name": "orders", "Partitions": [{"PartitionIndex": 1, "CommittedOffset": 1}]}]})
     with running("mirror", "run", "--from", prod.address, "-b", faulty.address):
-        until(lambda: offset(faulty, "orders") == committed(faulty, "billing", "orders") == 3, "the first partition")
+        until(lambda: offset(faulty, "orders") == 3, "the first partition")
+    assert committed(faulty, "billing", "orders") == 1, "its output may be in the missing partition"
     assert 'not ready: topic "orders"' in alone("status", faulty, "--max-lag", 3600, status=1)
     assert "orders: records of any age" in alone("promote", faulty, "--without-source", status=2)
     mirror("promote", prod, faulty, "--yes", "--retry-for", 0, status=1)

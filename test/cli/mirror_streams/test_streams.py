@@ -20,8 +20,7 @@ PATIENT = ("--timeout", 600)
 
 @pytest.fixture(scope="module")
 def source():
-    """Only the group "exactly" commits in transactions, and the groups that must not wait have other coordinator partitions."""
-    with Node({**SETTINGS, "offsets.topic.num.partitions": 7}) as node:
+    with Node(SETTINGS) as node:
         yield node
 
 
@@ -54,27 +53,24 @@ def commit_in_transaction(server, topic, at):
     producer.end(True)
 
 
-def test_a_backlog_delays_only_groups_that_need_their_output(source, target):
-    for topic in ("b-bulk", "b-quiet", "b-app-counts-changelog"):
+def test_a_backlog_delays_all_groups_and_no_other_topic(source, target):
+    for topic in ("b-bulk", "b-quiet"):
         create(source, topic)
     mirror("run", source, target, "--once", "-t", "b-*")
     source.kcat("-P", "-t", "b-bulk", "-X", "batch.num.messages=10", data=(b"v" * 1000 + b"\n") * 3000)
-    commit(source, "behind", "b-bulk", 3000)
-    commit(source, "b-app", "b-quiet", 0)
+    commit(source, "plain", "b-quiet", 0)
     commit_in_transaction(source, "b-quiet", 0)
     with running("mirror", "run", "--from", source.address, "-b", target.address, "-t", "b-*", "--rate", 5000, "--interval", 1):  # For ten minutes.
         until(lambda: offset(target, "b-bulk") > 0, "the copy to begin")
         write(source, "b-quiet", b"v")
         until(lambda: offset(target, "b-quiet") == 1, "the quiet topic")
-        for at in (1, 0, 1):
-            commit(source, "behind", "b-quiet", at)
-            until(lambda at=at: committed(target, "behind", "b-quiet") == at, "the group's offset")
-        assert 0 <= committed(target, "behind", "b-bulk") <= offset(target, "b-bulk") < 3000
-        create(source, "b-new")
-        assert offset(target, "b-new") == 0 and committed(target, "exactly", "b-quiet") == committed(target, "b-app", "b-quiet") == -1
+        for topic in ("b-new", "b-newer", "b-newest"):  # Each takes a survey, which also reads the groups.
+            create(source, topic)
+            assert offset(target, topic) == 0
+        assert committed(target, "exactly", "b-quiet") == committed(target, "plain", "b-quiet") == -1
     mirror("run", source, target, "--once", "-t", "b-*")
-    assert contents(target, "b-bulk") == contents(source, "b-bulk") and committed(target, "behind", "b-bulk") == 3000
-    assert committed(target, "exactly", "b-quiet") == committed(target, "b-app", "b-quiet") == 0
+    assert contents(target, "b-bulk") == contents(source, "b-bulk")
+    assert committed(target, "exactly", "b-quiet") == committed(target, "plain", "b-quiet") == 0
 
 
 def test_partitions_take_turns(source, target):
@@ -210,7 +206,7 @@ def test_the_copy_of_a_drill_is_left_alone(source, target):
     assert (offset(target, "d-stock"), offset(target, "d-drill")) == (1, 0)
 
 
-def test_only_transactional_offsets_wait_for_a_stopped_topic(source, target):
+def test_all_offsets_wait_for_a_stopped_topic(source, target):
     command = ("run", source, target, "--once", "-t", "s-*")
     for topic in ("s-in", "s-out"):
         create(source, topic)
@@ -223,9 +219,9 @@ def test_only_transactional_offsets_wait_for_a_stopped_topic(source, target):
     commit_in_transaction(source, "s-in", 1)
     assert "group offsets wait" in mirror(*command, status=1)
     assert (offset(target, "s-in"), committed(target, "exactly", "s-in")) == (1, -1)
-    assert (committed(target, "stopped", "s-in"), committed(target, "stopped", "s-out")) == (1, -1)
+    assert (committed(target, "stopped", "s-in"), committed(target, "stopped", "s-out")) == (-1, -1)
     mirror(*command, "--exclude-topic", "s-out")
-    assert committed(target, "exactly", "s-in") == 1
+    assert committed(target, "exactly", "s-in") == committed(target, "stopped", "s-in") == 1
 
 
 def test_group_offsets_wait_for_a_topic_that_is_new_since_the_survey(source, target):
