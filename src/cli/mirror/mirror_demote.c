@@ -32,7 +32,7 @@ static void print_missing_start(struct out *out, const struct mirror_topic *topi
     }
 }
 
-/* The mirror copies a compacted topic whole, so it starts where its source does. */
+/* The mirror copies it whole, so it starts where its source does. */
 static void print_recreation(struct out *out, const struct mirror_topic *topic)
 {
     out_text(out, "  it is saved whole, and recreated\n");
@@ -40,7 +40,7 @@ static void print_recreation(struct out *out, const struct mirror_topic *topic)
         int32_t index = backup_index(topic->source, source);
         const struct backup_partition *local = &topic->local->partitions.items[index];
         int64_t end = MIN(source->start, local->end);
-        if (backup_has_policy(topic->local, "compact") && local->start < end)
+        if (local->start < end)
             out_format(
                 out,
                 "  partition %d: only the archive will have offsets %lld to %lld, which the source has deleted\n",

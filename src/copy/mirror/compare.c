@@ -42,7 +42,8 @@ struct comparison {
     int64_t sample_bytes;      /* What is left for samples. */
 };
 
-uint64_t mirror_producer_mask(struct uuid source_id, struct uuid local_id)
+/* What a mirror XORs with each producer id. The same in both directions, and never 0. */
+static uint64_t producer_mask(struct uuid source_id, struct uuid local_id)
 {
     uint64_t hash =
         (crc_32c(&source_id, sizeof(source_id)) ^ crc_32c(&local_id, sizeof(local_id))) & INT32_MAX;
@@ -347,7 +348,7 @@ static bool plan(struct comparison *comparison, struct mirror_topic *topic, int3
         .last_crc = -1,
         .source.goal = source->end,
         .destination.position = local->end,
-        .destination.producer_mask = mirror_producer_mask(topic->source->id, topic->local->id),
+        .destination.producer_mask = producer_mask(topic->source->id, topic->local->id),
         .stop = stored->stop == BACKUP_BLOCKED ? BACKUP_RUNNING : stored->stop,
     };
     bool has_offsets = is_listed(source) && is_listed(local);

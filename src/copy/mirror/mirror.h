@@ -220,9 +220,6 @@ MUST_USE enum copy_result mirror_check_rewrites(struct mirror *mirror);
 /* Or before a demotion: sets `common_end`, and clears `equal_ms` if there are batches above it. */
 MUST_USE enum copy_result mirror_find_common(struct mirror *mirror);
 
-/* What a mirror XORs with each producer id. The same in both directions, and never 0. */
-uint64_t mirror_producer_mask(struct uuid source_id, struct uuid local_id);
-
 /* ---- checkpoints.c --------------------------------------------------------------------------- */
 
 MUST_USE enum copy_result mirror_read_checkpoints(struct mirror *mirror);

@@ -5,25 +5,22 @@
 #include "copy/archive/archive_destination.h"
 #include "copy/archive/verify.h"
 #include "copy/cluster/capture.h"
-#include "copy/cluster/cluster_destination.h"
 #include "copy/cluster/cluster_source.h"
-#include "copy/mirror/own_state.h"
 #include "copy/mirror/probe.h"
 #include "copy/mirror/standby/remedies.h"
 #include "copy/mirror/tails.h"
 #include "copy/restore/restore.h"
 #include "copy/transactions.h"
-#include "core/config.h"
 #include "gen/delete_topics_request.h"
 #include "gen/delete_topics_response.h"
 #include "text/view_text.h"
 
 struct set_aside {
     struct mirror *mirror;
-    struct backup_state point; /* The archive's latest restore point. */
-    struct backup_state saved; /* The local topics, as the archive has them. */
-    struct backup_state kept;  /* The successors of those that are recreated. */
-    struct archive_source from;
+    struct backup_state point;      /* The archive's latest restore point. */
+    struct backup_state saved;      /* The local topics, as the archive has them. */
+    struct backup_state successors; /* Of those that are recreated. */
+    struct archive *archive;
     int64_t saved_ms; /* Wall clock. */
 };
 
@@ -106,7 +103,7 @@ static enum copy_result check_earlier_topics(void *context)
         (void)copy_fail(
             aside->mirror->job,
             "%s holds an earlier topic \"%.*s\"; give --set-aside a new directory or prefix",
-            aside->from.archive->location, VIEW_ARG(topic->name));
+            aside->archive->location, VIEW_ARG(topic->name));
         return COPY_FAILED;
     }
     return COPY_OK;
@@ -115,7 +112,7 @@ static enum copy_result check_earlier_topics(void *context)
 /* Leaves out the topics that are saved again. False: the reason was printed. */
 static bool read_earlier_topics(struct set_aside *aside)
 {
-    struct archive *archive = aside->from.archive;
+    struct archive *archive = aside->archive;
     const struct archive_entry *latest = archive_point_at(archive, INT64_MAX);
     uint32_t count = 0;
     if (archive->lookup_failed) return false;
@@ -142,7 +139,7 @@ static bool add_point(struct set_aside *aside, struct archive_destination *to)
 static int save(struct set_aside *aside, struct archive_destination *to)
 {
     struct mirror *mirror = aside->mirror;
-    struct archive *archive = aside->from.archive;
+    struct archive *archive = aside->archive;
     struct view id = view_format(&mirror->arena, BACKUP_DIVERGED_PREFIX "%.*s",
                                  VIEW_ARG(mirror->local.cluster_id));
     if (to->sequence > 0 && !view_equal(aside->saved.cluster_id, id))
@@ -157,11 +154,13 @@ static int save(struct set_aside *aside, struct archive_destination *to)
     if (aside->saved.topics.count == 0) return JOB_OK;
     if (!read_earlier_topics(aside)) return JOB_FAILED;
     mirror->copier.destination = &to->base;
-    if (brokers_retry(&mirror->to, copy_to_archive, aside) && add_point(aside, to))
-        aside->from.point = archive_point(archive, to->sequence);
+    const struct archive_entry *point =
+        brokers_retry(&mirror->to, copy_to_archive, aside) && add_point(aside, to)
+            ? archive_point(archive, to->sequence)
+            : NULL;
     mirror->copier.destination = NULL;
     copy_hide_progress(mirror->job);
-    if (aside->from.point == NULL || !verify_from(archive, aside->from.point))
+    if (point == NULL || !verify_from(archive, point))
         return copy_fail(
             mirror->job,
             "nothing was deleted; repeat the command (with a new archive if this one is damaged), or make the topics writable with `%s`",
@@ -173,35 +172,19 @@ static int save(struct set_aside *aside, struct archive_destination *to)
 
 /* ---- replacing ------------------------------------------------------------------------------- */
 
-/* A log is not kept if it may lack records that the source has: compaction may have dropped them
- * for diverged ones, or its start is higher. The successor's `id` is the source's. */
-static void add_kept(struct set_aside *aside, const struct mirror_topic *topic)
+static void add_successor(struct set_aside *aside, const struct mirror_topic *topic)
 {
     struct arena *arena = &aside->mirror->arena;
     const struct backup_topic *saved = backup_find_topic(&aside->saved, topic->name);
-    bool compacted = config_list_has(backup_config(saved, "cleanup.policy"), VIEW("compact"));
-    struct backup_topic *kept = BACKUP_ADD(arena, aside->kept.topics);
-    *kept =
-        (struct backup_topic){saved->name, topic->source->id, saved->replication_factor,
-                              .target = saved->name, .source_epoch = topic->source->source_epoch};
+    struct backup_topic *successor = BACKUP_ADD(arena, aside->successors.topics);
+    *successor =
+        (struct backup_topic){saved->name, .replication_factor = saved->replication_factor,
+                              .partitions = topic->source->partitions, .target = saved->name,
+                              .source_epoch = topic->source->source_epoch};
     backup_foreach (config, saved->configs)
-        if (restore_config_applies(config)) *BACKUP_ADD(arena, kept->configs) = *config;
-    backup_set(arena, &kept->configs, VIEW(RESTORE_CONFIG),
+        if (restore_config_applies(config)) *BACKUP_ADD(arena, successor->configs) = *config;
+    backup_set(arena, &successor->configs, VIEW(RESTORE_CONFIG),
                backup_config(topic->source, RESTORE_CONFIG));
-    backup_foreach (source, topic->source->partitions) {
-        int32_t index = backup_index(topic->source, source);
-        const struct backup_partition *old = &saved->partitions.items[index];
-        struct backup_partition *partition = BACKUP_ADD(arena, kept->partitions);
-        int64_t end = topic->partitions[index].common_end;
-        partition->generation = old->generation;
-        partition->last_manifest = old->last_manifest;
-        int64_t start = own_state_keeps_records(kept) ? old->start : source->start;
-        if (compacted || topic->partitions[index].lacks_tombstones || old->start > source->start ||
-            end <= start || end > old->end)
-            continue;
-        partition->start = start;
-        partition->end = end;
-    }
 }
 
 /* With a replica out of sync, the leader may have records above its high watermark. */
@@ -244,97 +227,54 @@ static enum copy_result delete_by_id(struct brokers *to, const struct backup_top
 }
 
 /* A running mirror, or a client, may have created the topic first. */
-static enum copy_result check_successor(struct brokers *to, struct backup_topic *kept)
+static enum copy_result check_successor(struct brokers *to, struct backup_topic *successor)
 {
-    struct backup_state one = {.topics.items = kept, .topics.count = 1};
+    struct backup_state one = {.topics.items = successor, .topics.count = 1};
     struct view id = VIEW_NULL;
-    enum copy_result result = brokers_read_restore_id(to, kept, &id);
+    enum copy_result result = brokers_read_restore_id(to, successor, &id);
     if (result != COPY_OK) return result;
-    if (view_equal(id, backup_config(kept, RESTORE_CONFIG))) /* This waits for the other brokers. */
-        return brokers_set_restore_id(to, &one, backup_config(kept, RESTORE_CONFIG));
+    if (view_equal(
+            id, backup_config(successor, RESTORE_CONFIG))) /* This waits for the other brokers. */
+        return brokers_set_restore_id(to, &one, backup_config(successor, RESTORE_CONFIG));
     (void)copy_fail(to->job,
                     "a client has created topic \"%.*s\" again; stop this cluster's applications",
-                    VIEW_ARG(kept->name));
+                    VIEW_ARG(successor->name));
     return COPY_FAILED;
 }
 
 /* Sets `exists`. COPY_OK: the metadata has the successor. */
 static enum copy_result replace_topic(struct mirror *mirror,
                                       struct backup_topic *saved,
-                                      struct backup_topic *kept)
+                                      struct backup_topic *successor)
 {
     struct brokers *to = &mirror->to;
     const topic_metadata *metadata = talk_find_topic(&to->talk, saved->name);
     enum copy_result result = COPY_OK;
-    if (metadata != NULL && !uuid_equal(metadata->topic_id, saved->id)) {
-        backup_foreach (partition, kept->partitions)
-            partition->destination.producer_mask =
-                mirror_producer_mask(kept->id, saved->id) ^
-                mirror_producer_mask(kept->id, metadata->topic_id);
-        return check_successor(to, kept);
-    }
-    if (metadata != NULL && !kept->exists) {
+    if (metadata != NULL && !uuid_equal(metadata->topic_id, saved->id))
+        return check_successor(to, successor);
+    if (metadata != NULL && !successor->exists) {
         result = check_unchanged(to, saved, metadata);
         if (result == COPY_OK) result = delete_by_id(to, saved);
     }
-    if (result == COPY_OK && !kept->exists) result = restore_create_topic(to, &mirror->arena, kept);
+    if (result == COPY_OK && !successor->exists)
+        result = restore_create_topic(to, &mirror->arena, successor);
     return result != COPY_OK ? result
                              : brokers_later(to, "the new topic \"%.*s\" is not listed yet",
-                                             VIEW_ARG(kept->name));
+                                             VIEW_ARG(successor->name));
 }
 
 static enum copy_result replace_topics(void *context)
 {
     struct set_aside *aside = context;
     enum copy_result worst = COPY_OK;
-    for (uint32_t i = 0; i < aside->kept.topics.count; i++) {
-        struct backup_topic *kept = &aside->kept.topics.items[i];
-        enum copy_result result =
-            replace_topic(aside->mirror, backup_find_topic(&aside->saved, kept->name), kept);
-        if (result == COPY_FAILED || (result == COPY_RETRY && !kept->exists)) return result;
+    for (uint32_t i = 0; i < aside->successors.topics.count; i++) {
+        struct backup_topic *successor = &aside->successors.topics.items[i];
+        enum copy_result result = replace_topic(
+            aside->mirror, backup_find_topic(&aside->saved, successor->name), successor);
+        if (result == COPY_FAILED || (result == COPY_RETRY && !successor->exists)) return result;
         worst = copier_worse(worst, result);
     }
     return worst;
-}
-
-static enum copy_result copy_common_records(void *context)
-{
-    struct set_aside *aside = context;
-    struct mirror *mirror = aside->mirror;
-    struct cluster_destination to;
-    mirror->copier.destination = &to.base;
-    enum copy_result result = cluster_destination_open(&mirror->to, &aside->kept, &to);
-    if (result == COPY_OK) result = archive_source_copy(&aside->from, &mirror->copier);
-    if (result == COPY_OK) result = cluster_destination_flush(&to);
-    cluster_destination_close(&to);
-    mirror->copier.destination = NULL;
-    copy_hide_progress(mirror->job);
-    return result;
-}
-
-/* Without a checkpoint, the mirror would read the common records from both clusters. */
-static enum copy_result write_checkpoints(void *context)
-{
-    struct set_aside *aside = context;
-    struct mirror *mirror = aside->mirror;
-    backup_foreach (topic, mirror->topics) {
-        const struct backup_topic *kept = backup_find_topic(&aside->kept, topic->name);
-        const topic_metadata *metadata = talk_find_topic(&mirror->to.talk, topic->name);
-        if (kept == NULL || metadata == NULL) continue;
-        topic->state = MIRROR_FOLLOWING;
-        topic->local->id = metadata->topic_id;
-        backup_foreach (source, topic->source->partitions) {
-            int32_t index = backup_index(topic->source, source);
-            int64_t end = kept->partitions.items[index].destination.position;
-            topic->partitions[index].stored.end = -1;
-            *source =
-                (struct backup_partition){.leader_epoch = source->leader_epoch,
-                                          .last_epoch = -1,
-                                          .destination.position = end,
-                                          .stop = end > 0 ? BACKUP_RUNNING : BACKUP_UNCHECKED};
-        }
-    }
-    return mirror_write_checkpoints(mirror);
 }
 
 static enum copy_result remove_tails(void *context)
@@ -345,9 +285,8 @@ static enum copy_result remove_tails(void *context)
 
 int set_aside_topics(struct mirror *mirror, struct archive *archive)
 {
-    struct set_aside aside = {.mirror = mirror, .from.archive = archive};
+    struct set_aside aside = {.mirror = mirror, .archive = archive};
     struct archive_destination to;
-    aside.from.state = &aside.kept;
     sort_items(mirror->topics.items, mirror->topics.count, sizeof(struct mirror_topic),
                compare_topics);
     int code = archive_destination_open(archive, &mirror->arena, &aside.saved, &to)
@@ -357,18 +296,10 @@ int set_aside_topics(struct mirror *mirror, struct archive *archive)
     if (code != JOB_OK) return code;
     backup_foreach (topic, mirror->topics)
         if (topic->state == MIRROR_DEMOTING && topic->removal == REMOVAL_RECREATE)
-            add_kept(&aside, topic);
+            add_successor(&aside, topic);
     if (!brokers_retry(&mirror->to, remove_tails, &aside) ||
         !brokers_retry(&mirror->to, replace_topics, &aside))
         return copy_fail(mirror->job,
                          "the demotion is not complete; the same command continues it");
-    if (aside.kept.topics.count == 0) return JOB_OK;
-    if (!archive_source_select(&aside.from) ||
-        !brokers_retry(&mirror->to, copy_common_records, &aside))
-        copy_warn(
-            mirror->job,
-            "not all common records were put back; `dohle mirror run` copies them from the source");
-    else if (!brokers_retry(&mirror->to, write_checkpoints, &aside))
-        copy_warn(mirror->job, "`dohle mirror run` will compare the common records again");
     return JOB_OK;
 }

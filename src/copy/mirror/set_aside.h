@@ -1,9 +1,8 @@
 /* set_aside.h - saves diverged records to an archive, and makes their topics mirrors.
  *
  * A topic is made read-only, saved and verified. If it can be truncated (tails.h), only its
- * diverged records are saved. Otherwise it is saved whole and deleted. Its successor gets the
- * common records from the archive, and `dohle mirror run` copies whatever is missing, also after an
- * interruption. */
+ * diverged records are saved. Otherwise it is saved whole and deleted. `dohle mirror run` fills its
+ * successor, and also creates that after an interruption. */
 #pragma once
 
 #include "copy/archive/archive.h"
