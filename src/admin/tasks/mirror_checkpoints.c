@@ -10,8 +10,13 @@
 #include "text/view_text.h"
 
 #define INTERVAL_MAX_MS 86400000
-#define DIFFERS_NUMBER  1000
-#define REPORT_WORDS    7 /* Before CONFIGS-HASH. */
+
+/* Releases up to 0.7.0 store only the values, in this order, and add 1000 to the differences in
+ * place of CONDITION_DIFFERS. */
+#define POSITIONS                                                                                  \
+    "topic synced since end stop set epoch last-epoch copy-epoch mirror condition followed "       \
+    "surveyed interval groups acls missing-count missing choice configs copies options"
+#define DIFFERS_NUMBER 1000
 
 struct talk_question mirror_checkpoints_request(void)
 {
@@ -25,99 +30,106 @@ struct talk_question mirror_checkpoints_request(void)
 struct view mirror_checkpoints_format(struct arena *arena, struct mirror_entry entry)
 {
     const struct mirror_checkpoint *at = entry.checkpoint;
+    const struct mirror_topic_state *state = entry.state;
     const struct mirror_report *report = entry.report;
     char id[UUID_BASE64_BYTES + 1] = "";
     uuid_to_base64(entry.topic_id, id);
-    struct view epochs = VIEW("- - -");
-    if (at->has_epochs)
-        epochs = view_format(arena, "%lld %lld %lld", (long long)at->leader_epoch,
-                             (long long)at->last_epoch, (long long)at->copy_epoch);
     struct view text =
-        view_format(arena, "%s %lld %lld %lld %u %lld %.*s", id, (long long)at->synced_ms,
-                    (long long)at->since_ms, (long long)at->end, at->stop, (long long)at->set,
-                    VIEW_ARG(epochs));
-    if (entry.state == NULL) return text;
-    uint32_t condition = entry.state->condition;
-    if (condition == CONDITION_DIFFERS) condition = DIFFERS_NUMBER + entry.state->differences;
-    text =
-        view_format(arena, "%.*s %lld %u %lld", VIEW_ARG(text), (long long)entry.state->mirror_id,
-                    condition, (long long)entry.state->followed_ms);
-    long long configs_hash = entry.state->configs_hash;
-    if (report == NULL)
-        return view_format(arena, "%.*s - - - - - - - %lld", VIEW_ARG(text), configs_hash);
-    return view_format(arena, "%.*s %lld %lld %lld %lld %lld %.*s %d %lld %lld %.*s",
-                       VIEW_ARG(text), (long long)report->surveyed_ms,
-                       (long long)report->interval_ms, (long long)report->groups_ms,
-                       (long long)report->acls_ms, (long long)report->missing_count,
-                       VIEW_ARG(report->missing), (int)report->choice, configs_hash,
-                       (long long)report->copy_count, VIEW_ARG(report->options));
+        view_format(arena, "topic=%s synced=%lld since=%lld end=%lld stop=%u set=%lld", id,
+                    (long long)at->synced_ms, (long long)at->since_ms, (long long)at->end, at->stop,
+                    (long long)at->set);
+    if (at->has_epochs)
+        text = view_format(arena, "%.*s epoch=%lld last-epoch=%lld copy-epoch=%lld", VIEW_ARG(text),
+                           (long long)at->leader_epoch, (long long)at->last_epoch,
+                           (long long)at->copy_epoch);
+    if (state == NULL) return text;
+    text = view_format(
+        arena, "%.*s mirror=%lld condition=%d differences=%u followed=%lld configs=%lld",
+        VIEW_ARG(text), (long long)state->mirror_id, (int)state->condition, state->differences,
+        (long long)state->followed_ms, (long long)state->configs_hash);
+    if (report == NULL) return text;
+    return view_format(
+        arena,
+        "%.*s surveyed=%lld interval=%lld groups=%lld acls=%lld choice=%d copies=%lld missing-count=%lld missing=%.*s options=%.*s",
+        VIEW_ARG(text), (long long)report->surveyed_ms, (long long)report->interval_ms,
+        (long long)report->groups_ms, (long long)report->acls_ms, (int)report->choice,
+        (long long)report->copy_count, (long long)report->missing_count, VIEW_ARG(report->missing),
+        VIEW_ARG(report->options));
 }
 
-/* Removes `count` words in any case. False: one is no number from `min` on. */
-static bool parse_numbers(struct view *text, int64_t min, int64_t *out, size_t count)
+/* Empty if the text lacks it. */
+static struct view field(struct view text, const char *name)
 {
-    bool valid = true;
-    for (size_t i = 0; i < count; i++)
-        valid &= !text->null && config_parse_int64(view_until(text, ' '), &out[i]) && out[i] >= min;
-    return valid;
+    struct view positions = VIEW(POSITIONS);
+    struct view start = text;
+    bool is_named = view_skip(&start, "topic=");
+    while (text.size > 0 && !positions.null) {
+        struct view value = view_until(&text, ' ');
+        if (view_is(is_named ? view_until(&value, '=') : view_until(&positions, ' '), name))
+            return value;
+    }
+    return VIEW_EMPTY;
 }
 
-static enum mirror_condition condition_of(int64_t number)
+/* 0 unless the text has such a number from `min` on. */
+static int64_t number(struct view text, const char *name, int64_t min)
 {
-    return number >= 0 && number < CONDITION_DIFFERS ? (enum mirror_condition)number
+    int64_t value = 0;
+    return config_parse_int64(field(text, name), &value) && value >= min ? value : 0;
+}
+
+static enum mirror_condition condition_of(int64_t stored)
+{
+    return stored >= 0 && stored < CONDITION_DIFFERS ? (enum mirror_condition)stored
                                                      : CONDITION_REFUSED;
 }
 
-static bool parse_checkpoint(struct view *text, struct uuid topic_id, struct mirror_checkpoint *out)
+static struct mirror_checkpoint parse_checkpoint(struct view text)
 {
-    int64_t words[5] = {0};
-    struct uuid id;
-    if (text->size == 0 || !uuid_from_base64(view_until(text, ' '), &id) ||
-        !uuid_equal(id, topic_id) || !parse_numbers(text, 0, words, 5))
-        return false;
-    *out = (struct mirror_checkpoint){words[0], words[1],
-                                      words[2], (uint32_t)MIN(words[3], INT32_MAX),
-                                      words[4], .own_ms = words[0]};
-    out->has_epochs = parse_numbers(text, -1, words, 3);
-    if (!out->has_epochs) return true;
-    out->leader_epoch = words[0];
-    out->last_epoch = words[1];
-    out->copy_epoch = words[2];
-    return true;
+    struct mirror_checkpoint at = {number(text, "synced", 0),
+                                   number(text, "since", 0),
+                                   number(text, "end", 0),
+                                   (uint32_t)MIN(number(text, "stop", 0), INT32_MAX),
+                                   .set = number(text, "set", 0),
+                                   .last_epoch = number(text, "last-epoch", -1),
+                                   .copy_epoch = number(text, "copy-epoch", -1)};
+    at.own_ms = at.synced_ms;
+    at.has_epochs = config_parse_int64(field(text, "epoch"), &at.leader_epoch);
+    return at;
 }
 
-static void parse_state(struct view text,
-                        struct mirror_topic_state *state,
-                        struct mirror_checkpoints *all)
+static struct mirror_topic_state parse_state(struct view text)
 {
-    int64_t words[5] = {0};
-    if (!parse_numbers(&text, 0, words, 3) || words[0] == 0) return;
-    *state = (struct mirror_topic_state){words[0], condition_of(words[1]), .followed_ms = words[2]};
-    if (words[1] > DIFFERS_NUMBER && words[1] < DIFFERS_NUMBER + (1 << DIFFERENCE_COUNT)) {
-        state->condition = CONDITION_DIFFERS;
-        state->differences = (uint32_t)(words[1] - DIFFERS_NUMBER);
-    }
-    struct view rest = text;
-    for (int i = 0; i < REPORT_WORDS && !rest.null; i++)
-        (void)view_until(&rest, ' ');
-    if (parse_numbers(&rest, 0, words, 1)) state->configs_hash = words[0];
-    if (!parse_numbers(&text, MIRROR_LEFT_OUT, words, 5)) return;
+    int64_t condition = number(text, "condition", 0);
+    int64_t differences = condition == CONDITION_DIFFERS ? number(text, "differences", 0)
+                                                         : condition - DIFFERS_NUMBER;
+    if (differences < 0 || differences >= 1 << DIFFERENCE_COUNT) differences = 0;
+    return (struct mirror_topic_state){
+        number(text, "mirror", 0), differences > 0 ? CONDITION_DIFFERS : condition_of(condition),
+        number(text, "followed", 0), (uint32_t)differences,
+        .configs_hash = number(text, "configs", 0)};
+}
+
+/* Keeps the latest of each mirror. */
+static void parse_report(struct view text, int64_t mirror_id, struct mirror_checkpoints *all)
+{
     struct mirror_report *report = all->reports;
-    while (report->mirror_id != 0 && report->mirror_id != state->mirror_id)
+    int64_t choice = number(text, "choice", 0);
+    while (report->mirror_id != 0 && report->mirror_id != mirror_id)
         report++;
-    if (report->surveyed_ms >= words[0]) return;
+    if (mirror_id == 0 || report->surveyed_ms >= number(text, "surveyed", 0)) return;
     all->report_count += report->mirror_id == 0;
-    *report = (struct mirror_report){state->mirror_id,
-                                     words[0],
-                                     MIN(words[1], INTERVAL_MAX_MS),
-                                     words[2],
-                                     words[3],
-                                     MIN(words[4], INT32_MAX),
-                                     .missing = text.null ? VIEW_EMPTY : view_until(&text, ' ')};
-    if (parse_numbers(&rest, 0, &report->copy_count, 1) && !rest.null)
-        report->options = view_until(&rest, ' ');
-    if (parse_numbers(&text, 0, words, 1) && words[0] <= CHOICE_RETENTION)
-        report->choice = (enum mirror_choice)words[0];
+    *report = (struct mirror_report){mirror_id,
+                                     number(text, "surveyed", 0),
+                                     MIN(number(text, "interval", 0), INTERVAL_MAX_MS),
+                                     number(text, "groups", MIRROR_LEFT_OUT),
+                                     number(text, "acls", MIRROR_LEFT_OUT),
+                                     MIN(number(text, "missing-count", 0), INT32_MAX),
+                                     field(text, "missing"),
+                                     choice <= CHOICE_RETENTION ? (enum mirror_choice)choice
+                                                                : CHOICE_UNKNOWN,
+                                     number(text, "copies", 0),
+                                     field(text, "options")};
 }
 
 /* Within a set, the latest comes first. */
@@ -159,17 +171,22 @@ static int compare_names(const void *a, const void *b)
 
 static void parse_topic(const struct offset_fetch_response_offset_fetch_response_topic *in,
                         struct topic_checkpoints *topic,
+                        struct arena *arena,
                         struct mirror_checkpoints *all)
 {
-    struct view state = VIEW_NULL;
     for (int32_t i = 0; i < in->partitions.count; i++) {
         uint32_t index = (uint32_t)in->partitions.items[i].partition_index;
         struct view text = in->partitions.items[i].metadata;
-        if (index < topic->partition_count &&
-            parse_checkpoint(&text, topic->id, &topic->partitions[index]) && index == 0)
-            state = text;
+        struct uuid id;
+        if (index >= topic->partition_count || !uuid_from_base64(field(text, "topic"), &id) ||
+            !uuid_equal(id, topic->id))
+            continue;
+        topic->partitions[index] = parse_checkpoint(text);
+        if (index > 0) continue;
+        text = view_copy(arena, text);
+        topic->state = parse_state(text);
+        parse_report(text, topic->state.mirror_id, all);
     }
-    parse_state(state, &topic->state, all);
 }
 
 bool mirror_checkpoints_parse(const struct talk *talk,
@@ -190,11 +207,7 @@ bool mirror_checkpoints_parse(const struct talk *talk,
                                        .partition_count = (uint32_t)metadata->partitions.count};
         topic->partitions = arena_get(arena, topic->partition_count * sizeof(*topic->partitions));
         if (topic->partitions == NULL || arena->failed) return false;
-        parse_topic(&response->topics.items[i], topic, out);
-    }
-    for (uint32_t i = 0; i < out->report_count; i++) {
-        out->reports[i].missing = view_copy(arena, out->reports[i].missing);
-        out->reports[i].options = view_copy(arena, out->reports[i].options);
+        parse_topic(&response->topics.items[i], topic, arena, out);
     }
     sort_items(out->topics, out->topic_count, sizeof(*out->topics), compare_names);
     return share_times(out, arena) && !arena->failed;
@@ -224,10 +237,10 @@ bool mirror_checkpoints_next_missing(struct view *missing,
                                      struct view *name,
                                      enum mirror_condition *condition)
 {
-    int64_t number = 0;
+    int64_t stored = 0;
     if (missing->size == 0) return false;
     *name = view_until(missing, ',');
-    if (!config_parse_int64(view_until(name, ':'), &number)) return false;
-    *condition = condition_of(number);
+    if (!config_parse_int64(view_until(name, ':'), &stored)) return false;
+    *condition = condition_of(stored);
     return name->size > 0 && view_in_range(*name, '-', 'z');
 }

@@ -1,28 +1,13 @@
 /* mirror_checkpoints.h - what a mirror stores in its destination, as the offsets of a group.
  *
- * The offsets are -1, so that the group has no lag. Their metadata consists of these words:
- *
- *   TOPIC-ID SYNCED-MS SINCE-MS END STOP SET     the local topic's id, and a mirror_checkpoint
- *   LEADER-EPOCH LAST-EPOCH COPY-EPOCH           optional, or "-"
- *   MIRROR-ID CONDITION FOLLOWED-MS              only for partition 0: a mirror_topic_state
- *   SURVEYED-MS INTERVAL-MS GROUPS-MS ACLS-MS    only for a mirror's first and last topic:
- *   MISSING-COUNT CONDITION:NAME,... CHOICE      a mirror_report; otherwise seven times "-"
- *   CONFIGS-HASH COPY-COUNT OPTIONS              the rest of the state, and of the report
- *
- * A reader ignores further words. Release 0.4.0 knows only the first two lines, release 0.5.0 lacks
- * CHOICE, and release 0.6.0 the last line. Times are from the mirror's wall clock.
- *
- * CONDITION_DIFFERS is stored as 1000 plus the differences. A reader takes an unknown CONDITION for
- * CONDITION_REFUSED.
- *
- * SET is a hash of all partitions that were up to date at SYNCED-MS. The latest time of a set
- * counts for each partition that names it, so an idle mirror writes only its report. */
+ * The offsets are -1, so that the group has no lag. Their metadata is a list of NAME=VALUE words,
+ * which docs/reference/mirror-state.md describes. A reader ignores unknown names. */
 #pragma once
 
 #include "admin/talk.h"
+#include "core/restore.h"
 #include "gen/offset_fetch_response.h"
 
-#define MIRROR_GROUP    "__dohle_mirror"
 #define MIRROR_LEFT_OUT (-1) /* As a time: the mirror's options do not select this. */
 
 /* The numbers are stored. */

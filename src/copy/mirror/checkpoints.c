@@ -218,12 +218,6 @@ enum copy_result mirror_write_checkpoints(struct mirror *mirror)
     backup_foreach (topic, mirror->topics)
         if (topic->local != NULL) add_changed(mirror, topic, &commit);
     int16_t error = restore_group(&mirror->to, &commit.group);
-    if (error == KAFKA_OFFSET_METADATA_TOO_LARGE &&
-        commit.report.missing.size + commit.report.options.size > 0) {
-        mirror->names_bytes = commit.report.missing.size / 2;
-        if (commit.report.missing.size == 0) mirror->omits_options = true;
-        return brokers_later(&mirror->to, "the mirror's report exceeds offset.metadata.max.bytes");
-    }
     return brokers_check(&mirror->to, error, VIEW_NULL,
                          "commit the offsets of group " MIRROR_GROUP);
 }

@@ -249,35 +249,18 @@ static bool is_due(const struct mirror *mirror)
                                             INSPECTION_INTERVALS * mirror->report.interval_ms;
 }
 
-/* The selection is not stored if it is too long, or in checkpoints from before release 0.7.0. The
- * mirror has then itself checked what the source hides of it. */
-static bool knows_selection(const struct mirror *mirror)
-{
-    const struct copy_options *options = &mirror->job->options;
-    if (mirror_is_run(mirror) || mirror->options.size > 0 ||
-        options->topic.count + options->group.count > 0)
-        return true;
-    backup_foreach (topic, mirror->topics)
-        if (topic->stored.mirror_id != 0 &&
-            (topic->stored.differences &
-             (1U << DIFFERENCE_HIDDEN_TOPICS | 1U << DIFFERENCE_HIDDEN_GROUPS)) == 0)
-            return false;
-    return true;
-}
-
 enum copy_result differences_inspect(struct mirror *mirror)
 {
     bool is_first = mirror->inspected_ms == 0;
     enum copy_result result = COPY_OK;
-    bool inspects_hidden = knows_selection(mirror);
     if (is_due(mirror)) {
-        if (inspects_hidden) result = find_hidden(mirror);
+        result = find_hidden(mirror);
         result = copier_worse(result, differences_compare_starts(mirror));
         if (result == COPY_OK) mirror->inspected_ms = MAX(copy_now_ms(mirror->job), 1);
     }
     backup_foreach (topic, mirror->topics) {
         if (topic->state != MIRROR_FOLLOWING) continue;
-        if (result == COPY_OK && inspects_hidden)
+        if (result == COPY_OK)
             topic->differences &=
                 ~(1U << DIFFERENCE_HIDDEN_TOPICS | 1U << DIFFERENCE_HIDDEN_GROUPS);
         topic->differences |= mirror->hidden;

@@ -12,7 +12,7 @@
 
 #define MIRROR_PROMOTING_ID RESTORE_PROMOTING_ID
 #define MIRROR_DEMOTING_ID  RESTORE_DEMOTING_ID
-#define MIRROR_NAMES_BYTES  3700U /* Leaves room for the rest in offset.metadata.max.bytes. */
+#define MIRROR_NAMES_BYTES  3700U /* For the names of missing topics in a report. */
 
 enum mirror_state {
     MIRROR_FOLLOWING,
@@ -136,8 +136,6 @@ struct mirror {
     bool has_deleted_acls;       /* Since the last survey, so a broker may still apply them. */
     struct mirror_report report; /* Without the missing topics. Its id is 0 until it copies. */
     int64_t groups_read_ms; /* Its next `groups_ms`, or 0 if that read cannot be copied whole. */
-    uint32_t names_bytes;   /* The room for the names of missing topics. */
-    bool omits_options;     /* They do not fit into the report. */
     int64_t inspected_ms;   /* Of the last differences_inspect(); monotonic. 0: none was made. */
     uint32_t hidden;        /* The differences that it has found for all topics. */
 };

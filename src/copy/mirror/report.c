@@ -85,12 +85,11 @@ struct mirror_report mirror_report_of(const struct mirror *mirror, char names[MI
 {
     struct mirror_report report = mirror->report;
     uint32_t size = 0;
-    if (!mirror->omits_options) report.options = mirror->options;
-    uint32_t room = MIN(mirror->names_bytes, MIRROR_NAMES_BYTES - report.options.size);
+    report.options = mirror->options;
     backup_foreach (topic, mirror->topics) {
         if (mirror_has_copy(topic)) continue;
         report.missing_count++;
-        if (size + topic->name.size + sizeof("99:,") <= room)
+        if (size + topic->name.size + sizeof("99:,") <= MIRROR_NAMES_BYTES)
             size +=
                 (uint32_t)snprintf(names + size, MIRROR_NAMES_BYTES - size, "%d:%.*s,",
                                    (int)mirror_condition_of(mirror, topic), VIEW_ARG(topic->name));

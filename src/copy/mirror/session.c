@@ -19,8 +19,7 @@ static int check_destination(struct mirror *mirror)
 
 int mirror_open(struct copy_job *job, struct mirror *out)
 {
-    *out = (struct mirror){
-        .job = job, .named_topics = job->options.topic, .names_bytes = MIRROR_NAMES_BYTES};
+    *out = (struct mirror){.job = job, .named_topics = job->options.topic};
     arena_init(&out->arena, job->mem, 0);
     arena_init(&out->groups.arena, job->mem, 0);
     arena_init(&out->groups.read.arena, job->mem, 0);

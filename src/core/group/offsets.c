@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "core/group/offsets_internal.h"
 #include "core/metadata/copies.h"
+#include "core/restore.h"
 #include "gen/offset_commit_key.h"
 #include "gen/offset_commit_request.h"
 #include "gen/offset_commit_value.h"
@@ -477,7 +478,8 @@ enum kafka_error offsets_commit_put(const struct groups *groups,
         .group = commit->group_id, .topic = put->topic, .partition = put->in->partition_index};
     struct offset_commit_value value;
     struct view metadata = put->in->committed_metadata;
-    if (!metadata.null && utf16_units(metadata) > groups->options.metadata_max_bytes)
+    if (!metadata.null && utf16_units(metadata) > groups->options.metadata_max_bytes &&
+        !view_is(commit->group_id, MIRROR_GROUP))
         return KAFKA_OFFSET_METADATA_TOO_LARGE;
     const struct group *group = groups_find(groups, commit->group_id);
     bool checks = group != NULL && group->type->check_offset != NULL;

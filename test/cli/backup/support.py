@@ -121,6 +121,16 @@ def committed(server, group, topic, field="CommittedOffset"):
     return values_of(accepted(server, "OffsetFetch", 7, {"GroupId": group, "Topics": [{"Name": topic, "PartitionIndexes": [0]}]}), field)[0]
 
 
+def checkpoint_fields(text):
+    return dict(word.split("=", 1) for word in text.split())
+
+
+def edit_checkpoint(server, topic, edit):
+    """`edit` maps the fields of a mirror's checkpoint for partition 0 to new ones."""
+    fields = edit(checkpoint_fields(committed(server, "__dohle_mirror", topic, "Metadata")))
+    commit(server, "__dohle_mirror", topic, -1, " ".join(f"{name}={value}" for name, value in fields.items()))
+
+
 class Producer:
     """Uses transaction version 2 on a single broker. It writes once to a partition in each transaction."""
 

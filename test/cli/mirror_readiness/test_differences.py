@@ -11,7 +11,7 @@ import pytest
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "cli/backup"))
 import config_client
 from dohle import DOHLE, Node, run_dohle, until
-from support import SMALL, accepted, commit, committed, dohle, mirror, offset, running, write
+from support import SMALL, accepted, commit, committed, dohle, edit_checkpoint, mirror, offset, running, write
 from topic_calls import delete_records
 from topic_client import create, delete
 
@@ -220,7 +220,7 @@ def test_a_promotion_keeps_the_override_of_one_of_two_mirrors(prod, standby):
 def test_a_deleted_copy_is_late_with_the_report_of_an_earlier_release(prod, standby):
     create(prod, "a")
     mirror("run", prod, standby, "--once")
-    commit(standby, "__dohle_mirror", "a", -1, " ".join(committed(standby, "__dohle_mirror", "a", "Metadata").split(" ")[:-3]))
+    edit_checkpoint(standby, "a", lambda fields: {name: value for name, value in fields.items() if name not in ("configs", "copies", "options")})
     delete(standby, "orders")
     assert 'not ready: topic "orders"' in mirror("status", prod, standby, "--max-lag", 3600, status=1)
 

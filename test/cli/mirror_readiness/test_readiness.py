@@ -17,13 +17,11 @@ import problems
 from dohle import DOHLE, Node, check_dohle, run_dohle, until
 from nodes import Cluster
 from secured import PASSWORD, Secured, acl
-from support import SMALL, accepted, backup, batch, commit, committed, contents, dohle, mirror, new_archive, offset, restore, running, write
-from topic_calls import values_of
+from support import SMALL, accepted, backup, batch, commit, committed, contents, dohle, edit_checkpoint, mirror, new_archive, offset, restore, running, write
 from topic_client import create, delete, fetch, produce_errors
 
 SETTINGS = {**SMALL, "offsets.topic.replication.factor": 1, "dohle.shards": 1}
 TOPIC_AUTHORIZATION_FAILED, CLUSTER_AUTHORIZATION_FAILED, POLICY_VIOLATION = 29, 31, 44
-SYNCED, FOLLOWED, SURVEYED, GROUPS, ACLS = 1, 11, 12, 14, 15  # Words of a checkpoint.
 
 
 @pytest.fixture
@@ -61,14 +59,8 @@ def force(node, *options, status=0):
     return alone("promote", node, "--without-source", "--yes", *options, status=status)
 
 
-def edit_checkpoint(node, topic, edit):
-    response = accepted(node, "OffsetFetch", 7, {"GroupId": "__dohle_mirror", "Topics": [{"Name": topic, "PartitionIndexes": [0]}]})
-    partition = {"PartitionIndex": 0, "CommittedOffset": -1, "CommittedMetadata": " ".join(edit(values_of(response, "Metadata")[0].split()))}
-    accepted(node, "OffsetCommit", 8, {"GroupId": "__dohle_mirror", "Topics": [{"Name": topic, "Partitions": [partition]}]})
-
-
-def age(node, topic, *positions):
-    edit_checkpoint(node, topic, lambda words: ["1000" if i in positions else word for i, word in enumerate(words)])
+def age(node, topic, *names):
+    edit_checkpoint(node, topic, lambda fields: fields | dict.fromkeys(names, 1000))
 
 
 def test_a_topic_that_was_never_copied_is_named_everywhere(prod, tmp_path):
@@ -128,17 +120,24 @@ def test_hidden_groups_are_not_taken_for_none(standby, tmp_path):
         mirror("promote", source, standby, "--yes", *options, "--group", "billing*")
 
 
-def test_names_that_do_not_fit_are_counted(prod):
-    for index in range(4):
+def test_names_that_do_not_fit_are_counted(prod, standby):
+    for index in range(20):
         create(prod, f"{index}".ljust(200, "x"))
-    with Node({**SETTINGS, "offset.metadata.max.bytes": 500}) as standby:
-        mirror("run", prod, standby, "--once", "-t", "orders")
-        mirror("run", prod, standby, "--once", "--replication-factor", 2, status=1)
-        output = force(standby)
-        assert output.count("never copied") == 1 and "3 more topics have no copy" in output
+    mirror("run", prod, standby, "--once", "-t", "orders")
+    mirror("run", prod, standby, "--once", "--replication-factor", 2, status=1)
+    output = force(standby)
+    assert output.count("never copied") == 18 and "2 more topics have no copy" in output
 
 
-@pytest.mark.parametrize(("part", "words"), [("records", [SYNCED]), ("records", [SURVEYED]), ("group offsets", [FOLLOWED, GROUPS]), ("ACLs", [ACLS])])
+def test_long_options_are_stored_whatever_the_limit_for_offsets_is(prod):
+    create(prod, "private")
+    excluded = [word for name in ("private", *(f"{index}".ljust(200, "x") for index in range(60))) for word in ("--exclude-topic", name)]
+    with Node({**SETTINGS, "offset.metadata.max.bytes": 10}) as standby:
+        mirror("run", prod, standby, "--once", *excluded)
+        assert "private" not in mirror("status", prod, standby)
+
+
+@pytest.mark.parametrize(("part", "words"), [("records", ["synced"]), ("records", ["surveyed"]), ("group offsets", ["followed", "groups"]), ("ACLs", ["acls"])])
 def test_each_part_grows_old(prod, standby, part, words):
     mirror("run", prod, standby, "--once")
     age(standby, "orders", *words)
@@ -154,9 +153,9 @@ def test_each_part_grows_old(prod, standby, part, words):
 
 def test_checkpoints_without_a_report_count_by_their_own_time(prod, standby):
     mirror("run", prod, standby, "--once")
-    edit_checkpoint(standby, "orders", lambda words: words[:9])
+    edit_checkpoint(standby, "orders", lambda fields: dict(list(fields.items())[:9]))
     alone("status", standby, "--max-lag", 3600)
-    age(standby, "orders", SYNCED)
+    age(standby, "orders", "synced")
     mirror("status", prod, standby, "--max-lag", 3600, status=1)
     mirror("promote", prod, standby, "--yes")
 
@@ -166,7 +165,7 @@ def test_the_standby_knows_of_deleted_and_recreated_topics(prod, standby):
     mirror("run", prod, standby, "--once")
     delete(prod, "_schemas")
     mirror("run", prod, standby, "--once")
-    age(standby, "_schemas", SYNCED)
+    age(standby, "_schemas", "synced")
     assert "the source has deleted it" in alone("status", standby, "--max-lag", 3600, status=1)
     create(prod, "_schemas")
     mirror("run", prod, standby, "--once", status=1)

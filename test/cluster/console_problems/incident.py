@@ -73,11 +73,10 @@ def mirror_once(cluster):
             assert produce_errors(source, topic, batch()) == [0]
             check_dohle("mirror", "run", "--once", "-t", topic, "--replication-factor", 1, "--from", source.address, *options(cluster))
     stored = accepted(cluster[1], "OffsetFetch", 7, {"GroupId": "__dohle_mirror", "Topics": [{"Name": "invoices", "PartitionIndexes": [0]}]})
-    words = values_of(stored, "Metadata")[0].split()
-    for index in 1, 2, 11, 12, 14:
-        words[index] = str(int(words[index]) - 3600000)
-    words[16:] = "1", "3:secret-missing"
-    partition = {"PartitionIndex": 0, "CommittedOffset": -1, "CommittedMetadata": " ".join(words)}
+    fields = dict(word.split("=", 1) for word in values_of(stored, "Metadata")[0].split())
+    fields |= {name: int(fields[name]) - 3600000 for name in ("synced", "since", "followed", "surveyed", "groups")}
+    fields |= {"missing-count": 1, "missing": "3:secret-missing"}
+    partition = {"PartitionIndex": 0, "CommittedOffset": -1, "CommittedMetadata": " ".join(f"{name}={value}" for name, value in fields.items())}
     accepted(cluster[1], "OffsetCommit", 8, {"GroupId": "__dohle_mirror", "Topics": [{"Name": "invoices", "Partitions": [partition]}]})
 
 

@@ -19,8 +19,9 @@ def take_turns(nodes: str) -> None:
             written += f"{turn}\n"
             assert "new records 1 " in run(program, "mirror", "run", "--once", "--from", source.bootstrap, *to_standby)
             assert "new records 1 " in run(program, "backup", "create", archive, "-b", source.bootstrap)
-            for name, reader in (("released", released), ("today", DOHLE)):
+            for reader in {program, DOHLE}:  # Release 0.7.0 does not read named checkpoints.
                 run(reader, "mirror", "status", "--max-lag", "3600", "--from", source.bootstrap, *to_standby)
+            for name, reader in (("released", released), ("today", DOHLE)):
                 run(reader, "backup", "verify", archive)
                 run(reader, "restore", archive, "--yes", "--rename", f"orders={name}-{turn}", *to_standby)
                 assert run(reader, "consume", f"{name}-{turn}", *to_standby) == written

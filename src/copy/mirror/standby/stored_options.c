@@ -5,7 +5,8 @@
 #include "core/config.h"
 #include "text/view_text.h"
 
-#define WORD_BYTES_MAX 2800U /* Shares offset.metadata.max.bytes with the names of topics. */
+#define WORD_BYTES_MAX 20000U /* The other fields of a checkpoint take the rest of 32,767 bytes.   \
+                               */
 
 static const struct kind {
     const char *name;
