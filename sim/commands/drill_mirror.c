@@ -362,7 +362,7 @@ static void check_retention(struct script *s)
 static void mirror_back(struct script *s)
 {
     struct drill *drill = s->drill;
-    struct script_task task = {s, .is_done = is_demoted};
+    struct script_task task = {s, .is_done = is_demoted, .may_force = true};
     if (drill->features[DRILL_CONFIG_TOOL]) shorten_retention(s);
     set_direction(s, s->to, s->from);
     site_switch_on(s->to);

@@ -245,7 +245,8 @@ static void depose_leader_during_promotion(struct drill *drill)
         script_abort(drill, "the promotion names no remedy: %s", shell->output);
     script_await_convergence(drill, &drill->sites[DRILL_PROD]);
     const char *output =
-        script_run(drill, NULL, "mirror demote --yes --set-aside /backups/missed --from %s -b %s",
+        script_run(drill, &(struct script_task){.may_force = true},
+                   "mirror demote --yes --set-aside /backups/missed --from %s -b %s",
                    drill->sites[DRILL_STANDBY].bootstrap, drill->sites[DRILL_PROD].bootstrap);
     if (strstr(output, "set aside and verified") == NULL)
         script_abort(drill, "the missed record was not saved: %s", output);

@@ -61,7 +61,9 @@ static NORETURN void report_failure(struct drill *drill, const struct shell *she
                  (int)strcspn(error, "\n"), error);
 }
 
-static const char *repeat(struct drill *drill, const struct script_task *task, const char *line)
+static const char *repeat(struct drill *drill,
+                          const struct script_task *task,
+                          char line[SHELL_LINE_BYTES])
 {
     struct shell *shell = &drill->shells[DRILL_FOREGROUND];
     uint32_t pause_ms = 50;
@@ -75,6 +77,10 @@ static const char *repeat(struct drill *drill, const struct script_task *task, c
         if (shell->exit_code != SHELL_KILLED) {
             drill->counts[DRILL_FAILURES]++;
             if (task->may_refuse) return NULL;
+            if (task->may_force && strstr(shell->output, "only --force removes") != NULL) {
+                (void)snprintf(line + strlen(line), SHELL_LINE_BYTES - strlen(line), " --force");
+                continue;
+            }
             if (attempt > 0 && task->is_done != NULL && task->is_done(task->context)) return "";
             if (task->after_failure != NULL) task->after_failure(task->context);
             if (began_us >= drill->storm.calm_us) report_failure(drill, shell);

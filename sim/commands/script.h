@@ -30,6 +30,7 @@ struct script_task {
     /* For a command that fails if nothing is left to do: whether an earlier attempt has done it. */
     bool (*is_done)(void *context);
     bool may_refuse; /* The script has given it a reason to fail. */
+    bool may_force;  /* A demotion is repeated with --force if it asks for that. */
 };
 
 /* Runs a command, often in a storm, and repeats it until it succeeds. A failure without a recent

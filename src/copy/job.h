@@ -25,7 +25,7 @@ struct copy_options {
     const char *from_config, *client_config; /* For messages. */
     const char *s3_endpoint, *s3_ca_file, *s3_sse, *s3_sse_kms_key_id, *key_file;
     bool s3_instance_metadata;
-    bool force;       /* A demotion does without takeover_check_demotion(). */
+    bool force;       /* A demotion does without the checks of takeover.h. */
     bool allow_stale; /* A backup does without freshness_confirm(). */
 };
 

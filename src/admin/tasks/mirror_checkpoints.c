@@ -44,9 +44,11 @@ struct view mirror_checkpoints_format(struct arena *arena, struct mirror_entry e
                            (long long)at->copy_epoch);
     if (state == NULL) return text;
     text = view_format(
-        arena, "%.*s mirror=%lld condition=%d differences=%u followed=%lld configs=%lld",
+        arena,
+        "%.*s mirror=%lld condition=%d differences=%u followed=%lld configs=%lld source=%.*s promoted=%lld",
         VIEW_ARG(text), (long long)state->mirror_id, (int)state->condition, state->differences,
-        (long long)state->followed_ms, (long long)state->configs_hash);
+        (long long)state->followed_ms, (long long)state->configs_hash, VIEW_ARG(state->source),
+        (long long)state->promoted_ms);
     if (report == NULL) return text;
     return view_format(
         arena,
@@ -104,10 +106,14 @@ static struct mirror_topic_state parse_state(struct view text)
     int64_t differences = condition == CONDITION_DIFFERS ? number(text, "differences", 0)
                                                          : condition - DIFFERS_NUMBER;
     if (differences < 0 || differences >= 1 << DIFFERENCE_COUNT) differences = 0;
-    return (struct mirror_topic_state){
-        number(text, "mirror", 0), differences > 0 ? CONDITION_DIFFERS : condition_of(condition),
-        number(text, "followed", 0), (uint32_t)differences,
-        .configs_hash = number(text, "configs", 0)};
+    return (struct mirror_topic_state){number(text, "mirror", 0),
+                                       differences > 0 ? CONDITION_DIFFERS
+                                                       : condition_of(condition),
+                                       number(text, "followed", 0),
+                                       (uint32_t)differences,
+                                       .configs_hash = number(text, "configs", 0),
+                                       .source = field(text, "source"),
+                                       .promoted_ms = number(text, "promoted", 0)};
 }
 
 /* Keeps the latest of each mirror. */
@@ -185,6 +191,7 @@ static void parse_topic(const struct offset_fetch_response_offset_fetch_response
         if (index > 0) continue;
         text = view_copy(arena, text);
         topic->state = parse_state(text);
+        topic->has_report = number(text, "surveyed", 0) > 0;
         parse_report(text, topic->state.mirror_id, all);
     }
 }

@@ -74,6 +74,8 @@ struct mirror_topic_state {
     int64_t followed_ms;  /* Since when that mirror has copied it without a break, or 0. */
     uint32_t differences; /* With CONDITION_DIFFERS: a bit for each mirror_difference. */
     int64_t configs_hash; /* Of the source's configs when they were last copied; 0: unknown. */
+    struct view source;   /* The id of the cluster that it is, or was, a copy of. Empty: unknown. */
+    int64_t promoted_ms;  /* When it took over from that cluster, or 0. */
 };
 
 /* What a mirror knows beyond single topics. */
@@ -95,6 +97,7 @@ struct topic_checkpoints {
     struct mirror_checkpoint *partitions;
     uint32_t partition_count;
     struct mirror_topic_state state;
+    bool has_report;
 };
 
 /* Zeroed: there are none. */

@@ -9,6 +9,7 @@
 #include "broker/shard/commit_origin.h"
 #include "core/group/offsets.h"
 #include "core/metadata/copies.h"
+#include "core/restore.h"
 #include "gen/offset_commit_request.h"
 #include "gen/offset_commit_response.h"
 #include "gen/offset_delete_request.h"
@@ -131,6 +132,7 @@ static enum kafka_error commit_check_expected(const struct commit *commit,
     const struct image *image = node_of(commit->request->shard)->image;
     enum copies_state state = copies_state(image, put->topic);
     if (state == COPIES_WRITABLE || state == COPIES_PROMOTING) return KAFKA_POLICY_VIOLATION;
+    if (view_is(in->group_id, MIRROR_GROUP)) return KAFKA_NONE; /* It has no consumers. */
     struct offsets_found found =
         offsets_find(groups, in->group_id, put->topic, put->in->partition_index, put->topic_id);
     const struct image_topic *topic = image_topic(image, put->topic);

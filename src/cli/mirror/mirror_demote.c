@@ -89,7 +89,7 @@ static int plan_and_demote(struct cli *cli, struct mirror *mirror, struct archiv
         print_topic(&cli->out, topic);
         diverged += topic->state == MIRROR_DEMOTING;
     }
-    if (cli_flush(cli) != CLI_OK) return CLI_FAILED;
+    if (cli_flush(cli) != CLI_OK || demote_check(mirror) != JOB_OK) return CLI_FAILED;
     if (diverged > 0 && archive == NULL)
         return cli_fail(
             cli, CLI_FAILED,
@@ -128,7 +128,7 @@ static int run(struct cli *cli)
 static const struct cli_option options[] = {
     MIRROR_OPTIONS,
     CLI_FLAG("yes", 'y', "Do not ask for confirmation."),
-    CLI_FLAG("force", 0, "Demote even the cluster that has taken over."),
+    CLI_FLAG("force", 0, "Even if this cluster was promoted last, or has newer records."),
     CLI_OPTION("set-aside", 0, "ARCHIVE", "Save diverged records to this directory or S3 prefix."),
     SAVING_OPTIONS,
     CLI_OPTIONS_END,
@@ -142,7 +142,8 @@ const struct cli_command command_mirror_demote = {
     .about =
         "Makes the topics read-only, so that `dohle mirror run` copies only what they lack. A "
         "topic with records that the source does not have needs --set-aside. Those records are "
-        "saved and verified, and then removed. It refuses the cluster that was promoted last.",
+        "saved and verified, and then removed. Without --force, it refuses the cluster that was "
+        "promoted last, and removes no record that is newer than the promotion.",
     .options = options,
     .run = run,
     .destructive = true,

@@ -2,9 +2,14 @@
 #include "base/map.h"
 #include "copy/mirror/mirror.h"
 #include "copy/restore/restore.h"
+#include "gen/offset_commit_request.h"
+#include "gen/tags/expected_offset.h"
 
 #define IDLE_MS    60000   /* How far an idle partition's time may be behind. */
 #define REFRESH_MS 3600000 /* The offsets of a group without members expire. */
+
+#define COMMIT_WITH_RETENTION  4 /* The last such version of OffsetCommit. */
+#define PROMOTION_RETENTION_MS (100LL * 365 * 86400000)
 
 /* Returns Kafka's error code. */
 static int16_t fetch(struct brokers *brokers, struct arena *arena, struct mirror_checkpoints *out)
@@ -97,6 +102,7 @@ struct commit {
     struct backup_group group;
     int64_t set;
     uint32_t set_count; /* Of its checkpoints that name the set. */
+    struct view tags;   /* With them, no checkpoint replaces the record of a promotion. */
     struct mirror_report report;
     const struct mirror_topic *first, *last; /* Both have the report, since one may be deleted. */
 };
@@ -170,7 +176,8 @@ static bool update_state(const struct mirror *mirror, struct mirror_topic *topic
     struct mirror_topic_state old = topic->stored;
     struct mirror_topic_state now = {mirror->report.mirror_id, mirror_condition_of(mirror, topic),
                                      .differences = topic->differences,
-                                     .configs_hash = topic->configs_hash};
+                                     .configs_hash = topic->configs_hash,
+                                     .source = mirror->source.cluster_id};
     if (topic->state == MIRROR_FOLLOWING && is_refused(mirror, topic->source))
         now.condition = CONDITION_REFUSED;
     if (readiness_is_copying(now.condition))
@@ -198,7 +205,7 @@ static void add_changed(struct mirror *mirror, struct mirror_topic *topic, struc
         struct view text = mirror_checkpoints_format(step, entry);
         if (step->failed) backup_out_of_memory();
         *BACKUP_ADD(step, commit->group.offsets) =
-            (struct backup_offset){topic->name, text, i, .offset = -1};
+            (struct backup_offset){topic->name, text, i, .offset = -1, .tags = commit->tags};
     }
 }
 
@@ -209,6 +216,8 @@ enum copy_result mirror_write_checkpoints(struct mirror *mirror)
                             .group.type = VIEW("consumer"),
                             .set = hash_set(mirror),
                             .report = mirror_report_of(mirror, names)};
+    if (mirror->operation != MIRROR_DEMOTE)
+        commit.tags = expected_offset_encode(&mirror->to.talk.arena, -1);
     backup_foreach (topic, mirror->topics) {
         if (!is_reported(mirror, topic)) continue;
         if (commit.first == NULL) commit.first = topic;
@@ -218,6 +227,49 @@ enum copy_result mirror_write_checkpoints(struct mirror *mirror)
     backup_foreach (topic, mirror->topics)
         if (topic->local != NULL) add_changed(mirror, topic, &commit);
     int16_t error = restore_group(&mirror->to, &commit.group);
+    if (error == KAFKA_POLICY_VIOLATION)
+        return brokers_later(&mirror->to, "a topic has just been promoted");
     return brokers_check(&mirror->to, error, VIEW_NULL,
                          "commit the offsets of group " MIRROR_GROUP);
+}
+
+static int16_t commit_for_good(struct brokers *to, const struct backup_group *group)
+{
+    int16_t error = KAFKA_NONE;
+    for (uint32_t next = 0; next < group->offsets.count && error == KAFKA_NONE;) {
+        struct backup_group part = restore_group_part(group, &next);
+        struct talk_question question = restore_group_request(&part, &to->talk.arena);
+        struct offset_commit_request request = *(const struct offset_commit_request *)question.body;
+        const void *response = NULL;
+        request.retention_time_ms = PROMOTION_RETENTION_MS;
+        request.tags = VIEW_EMPTY;
+        question.body = &request;
+        question.version_max = COMMIT_WITH_RETENTION;
+        error = brokers_ask_at(to, TALK_GROUP(group->id), question, &response);
+    }
+    return error;
+}
+
+int16_t mirror_store_promotion(struct mirror *mirror, const struct backup_state *fenced)
+{
+    struct arena *step = &mirror->to.talk.arena;
+    struct backup_group group = {VIEW(MIRROR_GROUP), .type = VIEW("consumer")};
+    struct mirror_checkpoints latest = {0};
+    int16_t error = fetch(&mirror->to, step, &latest);
+    int64_t now_ms = copy_wall_ms(mirror->job);
+    backup_foreach (local, fenced->topics) {
+        struct topic_checkpoints stored = mirror_checkpoints_of(&latest, local->name, local->id);
+        struct mirror_report report = mirror_checkpoints_report(&latest, stored.state.mirror_id);
+        const struct mirror_checkpoint none = {0};
+        if (mirror_source_of(local).size > 0) stored.state.source = mirror_source_of(local);
+        stored.state.promoted_ms = now_ms;
+        struct view text = mirror_checkpoints_format(
+            step,
+            (struct mirror_entry){local->id, stored.partition_count > 0 ? stored.partitions : &none,
+                                  &stored.state, stored.has_report ? &report : NULL});
+        *BACKUP_ADD(step, group.offsets) = (struct backup_offset){local->name, text, .offset = -1};
+    }
+    if (step->failed) backup_out_of_memory();
+    if (error == KAFKA_NONE) error = commit_for_good(&mirror->to, &group);
+    return error;
 }

@@ -1,7 +1,7 @@
 /* demote.c - see demote.h.
  *
- * A record that arrives between the comparison and the demotion stops its partition at the mirror's
- * own comparison. */
+ * Producers can write until a topic is read-only. So the records are checked for the plan, after
+ * the confirmation, and after they were saved. */
 #include "copy/mirror/demote.h"
 
 #include "admin/tasks/topic_guard.h"
@@ -31,13 +31,21 @@ bool demote_source_continues(const struct mirror_topic *topic, uint32_t index)
              local->end <= source->start));
 }
 
+int64_t demote_first_diverged(const struct mirror_topic *topic, uint32_t index)
+{
+    return demote_source_continues(topic, index) ? topic->local->partitions.items[index].end
+                                                 : topic->partitions[index].common_end;
+}
+
 static void classify(const struct mirror *mirror, struct mirror_topic *topic)
 {
     struct tail_order order;
     if (tail_order_parse(backup_config(topic->local, RESTORE_CONFIG), &order))
         topic->state = MIRROR_DEMOTING;
-    for (uint32_t i = 0; i < topic->local->partitions.count; i++)
+    for (uint32_t i = 0; i < topic->local->partitions.count; i++) {
         if (!demote_source_continues(topic, i)) topic->state = MIRROR_DEMOTING;
+        topic->partitions[i].checked_end = demote_first_diverged(topic, i);
+    }
     backup_foreach (partition, topic->source->partitions) {
         int64_t equal_ms = topic->partitions[backup_index(topic->source, partition)].equal_ms;
         partition->since_ms =
@@ -137,7 +145,7 @@ static bool is_selected(const struct plan *plan, const struct mirror_topic *topi
     struct mirror *mirror = plan->mirror;
     if (topic->state == MIRROR_DEMOTING || mirror->named_topics.count > 0 ||
         selection_covers(&plan->options, topic->name) ||
-        takeover_of_topic(mirror, topic) == TAKEOVER_BY_SOURCE)
+        takeover_of_topic(mirror, topic->source).by == TAKEOVER_BY_SOURCE)
         return true;
     copy_warn(
         mirror->job,
@@ -160,7 +168,6 @@ static enum copy_result compare(void *context)
     if (kept > 0) result = check_destination(mirror, mirror->topics.items);
     if (result == COPY_OK) result = takeover_check_demotion(mirror);
     if (result != COPY_OK) return result;
-    enum takeover by = takeover_of_cluster(mirror);
     backup_foreach (topic, mirror->topics) {
         topic->state = MIRROR_FOLLOWING;
         topic->source->partitions.count =
@@ -179,7 +186,7 @@ static enum copy_result compare(void *context)
         if (result == COPY_OK && topic->state == MIRROR_DEMOTING)
             result = tails_plan(mirror, topic);
     }
-    return result == COPY_OK && by == TAKEOVER_BY_LOCAL ? takeover_check_stopped(mirror) : result;
+    return result == COPY_OK ? takeover_check_stopped(mirror) : result;
 }
 
 static enum copy_result demote(void *context)
@@ -236,12 +243,18 @@ int demote_plan(struct mirror *mirror)
     return JOB_OK;
 }
 
+int demote_check(struct mirror *mirror)
+{
+    return brokers_retry(&mirror->to, takeover_check_records, mirror) ? JOB_OK : JOB_FAILED;
+}
+
 int demote_execute(struct mirror *mirror, struct archive *archive)
 {
     struct copy_job *job = mirror->job;
     backup_foreach (topic, mirror->topics)
         assert(topic->state == MIRROR_FOLLOWING || archive != NULL);
-    if (archive != NULL && check_protection(mirror) != JOB_OK) return JOB_FAILED;
+    if ((archive != NULL && check_protection(mirror) != JOB_OK) || demote_check(mirror) != JOB_OK)
+        return JOB_FAILED;
     if (!brokers_retry(&mirror->to, demote, mirror))
         return copy_fail(job, "the demotion is not complete; the same command continues it");
     return archive == NULL ? JOB_OK : set_aside_topics(mirror, archive);

@@ -32,6 +32,7 @@ struct mirror_partition {
     int64_t gap_end;     /* The source has deleted the offsets from the local end to below this. */
     int64_t common_end;  /* Both clusters have the same log below this offset. 0: no such batch. */
     int64_t saved_start; /* With REMOVAL_TRUNCATE: the archive gets the records from here on. */
+    int64_t checked_end; /* See takeover_check_records(). */
     int64_t equal_ms; /* The timestamp of the last local batch if the source has it too, or -1. */
     int32_t source_epoch, local_epoch; /* That batch's leader epoch in each cluster. */
     bool lacks_comparison;             /* It has records whose divergence would not show. */
@@ -61,6 +62,7 @@ struct mirror_topic {
     uint32_t missing_partitions;    /* Of a copy. If it is followed, `source` is cut to match. */
     bool is_complete;               /* See mirror_find_complete(). */
     bool has_own_groups;            /* Of a demotion; see leftovers_mark_groups(). */
+    int64_t promoted_ms;            /* Of a demotion: when the source took over the topic, or 0. */
     int64_t configs_hash;           /* The next one of `stored`. */
 };
 
@@ -121,7 +123,7 @@ struct mirror {
     struct backup_state copy; /* The source's topics that are followed; set by mirror_compare(). */
     BACKUP_LIST(struct mirror_topic) topics;
     struct mirror_checkpoints checkpoints;
-    struct mirror_checkpoints reverse; /* The source's, if a topic is writable in both clusters. */
+    struct mirror_checkpoints reverse; /* The source's, if it may have taken over. */
     struct leftovers leftovers;
     struct view options; /* Of the mirror (standby/stored_options.h), in `job->arena`. */
     struct view login;   /* Its principal here, once a leftover has needed it; in `job->arena`. */
@@ -168,8 +170,8 @@ MUST_USE enum copy_result mirror_renew_source(struct mirror *mirror);
 /* Reads the selected topics of both clusters, and their checkpoints. */
 MUST_USE enum copy_result mirror_survey(struct mirror *mirror);
 
-/* Whether the topic mirrors any topic of that cluster. */
-bool mirror_is_copy_from(const struct backup_topic *topic, const struct backup_state *cluster);
+/* The id of the cluster that the topic mirrors. Empty during a promotion or a demotion. */
+struct view mirror_source_of(const struct backup_topic *topic);
 
 /* Whether the local topic mirrors any topic of the source's cluster. */
 bool mirror_is_of_source(const struct mirror *mirror, const struct mirror_topic *topic);
@@ -236,6 +238,10 @@ int64_t mirror_synced_ms(const struct mirror_topic *topic);
 /* Stores those that have changed, and the report. */
 MUST_USE enum copy_result mirror_write_checkpoints(struct mirror *mirror);
 
+/* Adds the time to the state of these local topics, and keeps that from expiring. Returns Kafka's
+ * error code. */
+MUST_USE int16_t mirror_store_promotion(struct mirror *mirror, const struct backup_state *fenced);
+
 /* ---- report.c -------------------------------------------------------------------------------- */
 
 /* Whether the local topic exists, and is any kind of mirror. */
@@ -270,11 +276,6 @@ MUST_USE enum copy_result mirror_find_empty(struct mirror *mirror);
 
 /* Whether the mirror was forgotten at a failover: it follows no topic, and some were promoted. */
 bool mirror_is_forgotten(const struct mirror *mirror);
-
-/* Sets `*found` if one of these promoted local topics has got a record since. */
-MUST_USE enum copy_result mirror_find_own_records(struct mirror *mirror,
-                                                  const struct backup_state *topics,
-                                                  bool *found);
 
 /* Sets `is_complete` for each topic that is writable or being promoted, unless the source has
  * records beyond those that were copied to it. */

@@ -1,7 +1,8 @@
 /* promote.c - see promote.h.
  *
- * It fences running mirrors, aborts the open transactions, and opens the topics. It cannot fence
- * the source's producers, so it checks before and after that the source does not grow.
+ * It fences running mirrors, stores the promotion, aborts the open transactions, and opens the
+ * topics. It cannot fence the source's producers, so it checks before and after that the source
+ * does not grow.
  *
  * Topics with an offline partition come last, so that the others do not wait for them. */
 #include "copy/mirror/promote.h"
@@ -13,6 +14,7 @@
 #include "copy/mirror/standby/stored_options.h"
 
 #define QUIET_MS    1000
+#define STORE_MS    5000 /* How long a failover waits for the coordinator of the checkpoints. */
 #define ACCEPT_LOSS "accept a loss with --without-source"
 
 /* Sets each row's `stable` and then its `end`. */
@@ -286,14 +288,30 @@ static int copy_the_rest(struct promotion *promotion)
                      remedy);
 }
 
+/* Without the stored promotion, a demotion is only more careful. So it must not stop a failover. */
 static enum copy_result fence(void *context)
 {
     struct promotion *promotion = context;
+    struct mirror *mirror = promotion->mirror;
+    enum copy_result result =
+        brokers_set_restore_id(&mirror->to, &promotion->chosen, VIEW(MIRROR_PROMOTING_ID));
+    if (result != COPY_OK) return result;
+    int64_t now_ms = copy_now_ms(mirror->job);
+    if (promotion->fenced_ms == 0) promotion->fenced_ms = now_ms;
+    int16_t error = mirror_store_promotion(mirror, &promotion->chosen);
+    if (error != KAFKA_NONE &&
+        now_ms - promotion->fenced_ms < MIN(STORE_MS, mirror->to.retry_ms / 4))
+        return brokers_later(&mirror->to, "could not store the promotion (%s)",
+                             kafka_error_name(error));
+    if (error != KAFKA_NONE)
+        copy_warn(mirror->job,
+                  "could not store the promotion in group " MIRROR_GROUP
+                  " (%s), so `dohle mirror demote` may need --force",
+                  kafka_error_name(error));
     backup_foreach (topic, promotion->chosen.topics)
-        backup_set(&promotion->mirror->arena, &topic->configs, VIEW(RESTORE_CONFIG),
+        backup_set(&mirror->arena, &topic->configs, VIEW(RESTORE_CONFIG),
                    VIEW(MIRROR_PROMOTING_ID));
-    return brokers_set_restore_id(&promotion->mirror->to, &promotion->chosen,
-                                  VIEW(MIRROR_PROMOTING_ID));
+    return COPY_OK;
 }
 
 /* COPY_OK: the topic has no open transaction. */
@@ -373,6 +391,7 @@ static int promote_selected(struct promotion *promotion)
     struct mirror *mirror = promotion->mirror;
     struct copy_job *job = mirror->job;
     promotion->aborted = (struct backup_state){0};
+    promotion->fenced_ms = 0;
     if (job->options.from != NULL && copy_the_rest(promotion) != JOB_OK) return JOB_FAILED;
     if (!brokers_retry(&mirror->to, fence, promotion) ||
         !brokers_retry(&mirror->to, open_topics, promotion)) {

@@ -7,6 +7,7 @@ struct promotion {
     struct mirror *mirror;
     struct backup_state chosen;  /* Local topics that may have open transactions. */
     struct backup_state aborted; /* Those that have none, and are being opened. */
+    int64_t fenced_ms;           /* When `chosen` was first fenced; monotonic. */
     uint64_t abort_count;
     uint32_t topic_count; /* That were opened, even if the promotion then failed. */
 };

@@ -8,6 +8,7 @@
 #include "copy/cluster/cluster_source.h"
 #include "copy/mirror/probe.h"
 #include "copy/mirror/standby/remedies.h"
+#include "copy/mirror/standby/takeover.h"
 #include "copy/mirror/tails.h"
 #include "copy/restore/restore.h"
 #include "copy/transactions.h"
@@ -62,6 +63,7 @@ static enum copy_result copy_to_archive(void *context)
     if (result == COPY_OK)
         result = capture_group_offsets(&mirror->to, &mirror->arena, &aside->saved);
     if (result == COPY_OK) result = cluster_source_copy(&from);
+    if (result == COPY_OK) result = takeover_check_records(mirror);
     if (result == COPY_OK) transactions_decide(&aside->saved, &mirror->arena);
     aside->saved_ms = from.goal_ms;
     return result;

@@ -16,13 +16,6 @@
 #define DEBUGGING_REPLICA_ID (-2)
 #define TAGGED_VERSION       4
 
-/* The offset from which the source may lack the local records. */
-static int64_t first_offset(const struct mirror_topic *topic, uint32_t index)
-{
-    return demote_source_continues(topic, index) ? topic->local->partitions.items[index].end
-                                                 : topic->partitions[index].common_end;
-}
-
 /* ---- the replicas ---------------------------------------------------------------------------- */
 
 struct replica_end {
@@ -103,7 +96,7 @@ static bool may_truncate(const struct mirror *mirror, const struct mirror_topic 
         order_epoch(mirror, topic) >= (int64_t)COPY_RANGE_LAST * COPY_RANGE_EPOCHS)
         return false;
     for (uint32_t i = 0; i < local->partitions.count; i++) {
-        int64_t first = first_offset(topic, i);
+        int64_t first = demote_first_diverged(topic, i);
         if (first < local->partitions.items[i].start) return false;
         tail_count += first < local->partitions.items[i].end;
         has_common |= first > 0;
@@ -123,7 +116,7 @@ static enum copy_result find_saved_start(struct mirror *mirror,
     int64_t *start = &topic->partitions[index].saved_start;
     struct probe probe = {.topic = topic->source->name,
                           .partition = (int32_t)index,
-                          .offset = first_offset(topic, index)};
+                          .offset = demote_first_diverged(topic, index)};
     *start = probe.offset;
     if (*start == local->start || *start == local->end) return COPY_OK;
     if (*start >= source->start)
@@ -214,7 +207,7 @@ static enum copy_result give_order(struct mirror *mirror,
     *out = (struct tail_order){(int32_t)order_epoch(mirror, topic), VIEW_EMPTY};
     backup_foreach (partition, saved->partitions) {
         int32_t index = backup_index(saved, partition);
-        int64_t first = first_offset(topic, (uint32_t)index);
+        int64_t first = demote_first_diverged(topic, (uint32_t)index);
         if (first >= partition->end) continue;
         out->tails = view_format(arena, "%.*s%s%d:%lld:%lld", VIEW_ARG(out->tails),
                                  out->tails.size > 0 ? "," : "", index, (long long)first,

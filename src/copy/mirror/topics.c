@@ -26,16 +26,18 @@ static enum mirror_state state_of(const struct backup_topic *source,
     return local->partitions.count < source->partitions.count ? MIRROR_NEW : MIRROR_FOLLOWING;
 }
 
-bool mirror_is_copy_from(const struct backup_topic *topic, const struct backup_state *cluster)
+struct view mirror_source_of(const struct backup_topic *topic)
 {
     struct view id = backup_config(topic, RESTORE_CONFIG);
-    return view_skip(&id, RESTORE_MIRROR_PREFIX) &&
-           view_equal(view_until(&id, '/'), cluster->cluster_id);
+    if (!view_skip(&id, RESTORE_MIRROR_PREFIX)) return VIEW_EMPTY;
+    struct view cluster = view_until(&id, '/');
+    return id.null || view_is(cluster, "demoting") ? VIEW_EMPTY : cluster;
 }
 
 bool mirror_is_of_source(const struct mirror *mirror, const struct mirror_topic *topic)
 {
-    return mirror_is_copy_from(topic->local, &mirror->source);
+    struct view cluster = mirror_source_of(topic->local);
+    return cluster.size > 0 && view_equal(cluster, mirror->source.cluster_id);
 }
 
 /* A source without ids is identified by its name, unless the copy has the same one. */
@@ -198,16 +200,17 @@ static void note_source_epoch(struct mirror *mirror, const struct mirror_topic *
     if (topic->local != NULL) topic->local->source_epoch = epoch;
 }
 
-/* Whether the source may have mirrored a local topic that is no mirror yet. */
-static bool has_been_source(const struct mirror *mirror)
+/* Whether the source may have a promotion that concerns a writable topic here. A cluster without
+ * copies is not asked, because that would create its offsets topic. */
+static bool needs_reverse(const struct mirror *mirror)
 {
-    backup_foreach (topic, mirror->topics)
-        if (topic->source != NULL &&
-            (topic->state == MIRROR_CONFLICT || topic->state == MIRROR_DEMOTING) &&
-            (mirror->operation == MIRROR_DEMOTE ||
-             mirror_range_of(&mirror->from, topic->source->name) > 0))
-            return true;
-    return false;
+    bool has_writable = false;
+    bool had_copy = false;
+    backup_foreach (topic, mirror->local.topics)
+        has_writable |= mirror_source_of(topic).size == 0;
+    backup_foreach (topic, mirror->source.topics)
+        had_copy |= has_writable && mirror_range_of(&mirror->from, topic->name) > 0;
+    return mirror->operation == MIRROR_DEMOTE || (had_copy && mirror->operation != MIRROR_DRY_RUN);
 }
 
 /* A topic never loses a partition. One that was only added to the copy has no records. The
@@ -241,7 +244,7 @@ enum copy_result mirror_survey(struct mirror *mirror)
                     talk_find_topic(&mirror->to.talk, VIEW("__consumer_offsets")) != NULL;
     if (result == COPY_OK && mirror->topics.count > 0 && may_read)
         result = mirror_read_checkpoints(mirror);
-    if (result == COPY_OK && has_been_source(mirror) && mirror->operation != MIRROR_DRY_RUN)
+    if (result == COPY_OK && needs_reverse(mirror))
         result = mirror_of_source(
             mirror, mirror_peek_checkpoints(&mirror->from, &mirror->arena, &mirror->reverse));
     if (result != COPY_OK) return result;
@@ -342,7 +345,7 @@ enum copy_result mirror_create_topics(struct mirror *mirror)
 {
     enum copy_result worst = COPY_OK;
     bool is_forgotten =
-        mirror_is_forgotten(mirror) && takeover_of_cluster(mirror) == TAKEOVER_BY_LOCAL;
+        mirror_is_forgotten(mirror) && takeover_of_cluster(mirror).by == TAKEOVER_BY_LOCAL;
     backup_foreach (topic, mirror->topics) {
         if (topic->state != MIRROR_NEW || topic->obstacle == CONDITION_NO_ACLS) continue;
         if (is_forgotten && topic->local == NULL) {

@@ -132,24 +132,6 @@ static bool lacks_records(struct copied_ends *ends, const struct mirror_topic *t
     return false;
 }
 
-enum copy_result mirror_find_own_records(struct mirror *mirror,
-                                         const struct backup_state *topics,
-                                         bool *found)
-{
-    struct copied_ends ends = {mirror, .local = brokers_rows(&mirror->to, topics)};
-    brokers_list_offsets(&mirror->to, &ends.local, OFFSETS_END);
-    enum copy_result result = brokers_check_rows(&mirror->to, &ends.local);
-    backup_foreach (row, ends.local)
-        row->target = 0;
-    if (result == COPY_OK)
-        result = pipeline_run(&mirror->to, (struct pipeline){ends.local.count, ask_copied_end,
-                                                             take_copied_end, &ends});
-    if (result == COPY_OK) result = brokers_check_rows(&mirror->to, &ends.local);
-    backup_foreach (row, ends.local)
-        *found |= result == COPY_OK && row->end > MAX(row->target, 0);
-    return result;
-}
-
 enum copy_result mirror_find_complete(struct mirror *mirror)
 {
     struct backup_state closed = {0};

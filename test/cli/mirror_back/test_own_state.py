@@ -48,8 +48,10 @@ def expire(node, end, topic="orders"):
     accepted(node, *delete_records(topic, [0], end))
 
 
-def fail_over(prod, standby, *options):
+def fail_over(prod, standby, *options, diverged=()):
     mirror("run", prod, standby, "--once", *options)
+    for topic in diverged:
+        write(prod, topic, b"diverged")
     dohle("mirror", "promote", "--without-source", "--yes", "-b", standby.address)
 
 
@@ -66,11 +68,9 @@ def test_the_old_cluster_keeps_its_history(prod, standby, diverges, standby_days
     create(prod, "orders", 1, {"retention.ms": 365 * DAY_MS})
     write(prod, "orders", b"history")
     write(prod, "orders", b"common")
-    fail_over(prod, standby, "--topic-config", f"retention.ms={standby_days * DAY_MS}")
+    fail_over(prod, standby, "--topic-config", f"retention.ms={standby_days * DAY_MS}", diverged=["orders"] * diverges)
     expire(standby, 1)
     write(standby, "orders", b"new")
-    if diverges:
-        write(prod, "orders", b"diverged")
     assert "keeps the records that the source deletes" in mirror_back(prod, standby)
     assert values(prod) == [b"history", b"common", b"new"]
     assert "\nready for a failover" in mirror("status", standby, prod, "--max-lag", 3600)
@@ -117,14 +117,12 @@ def test_a_kept_retention_ends_when_the_source_retains_more(prod, standby):
 def test_a_protected_topic_stops_the_demotion_before_any_change(prod, standby):
     for topic in ("audit", "orders"):
         create(prod, topic)
-    fail_over(prod, standby)
-    for topic in ("audit", "orders"):
-        write(prod, topic, b"diverged")
+    fail_over(prod, standby, diverged=["audit", "orders"])
     dohle("cluster", "set", "dohle.protected.topics=orders", "-b", prod.address)
     assert "nothing was demoted" in mirror("demote", standby, prod, "--yes", "--set-aside", new_archive(), status=1)
     assert write(prod, "audit", b"v") == 1
     dohle("cluster", "set", "dohle.protected.topics=other", "-b", prod.address)
-    mirror_back(prod, standby)
+    mirror("demote", standby, prod, "--yes", "--set-aside", new_archive(), "--force")
 
 
 def test_only_the_configs_that_differed_are_kept(prod, standby):
@@ -173,7 +171,9 @@ def test_an_unrelated_topic_gets_the_configs_of_its_source(prod, standby, was_co
         delete(prod, "orders")
     create(prod, "orders", 1, {"cleanup.policy": "compact"})
     write(prod, "orders", b"v")
-    assert "keeps" not in mirror("demote", prod, standby, "--yes", "--set-aside", new_archive(), *["--force"] * was_copy)
+    demotion = ("demote", prod, standby, "--yes", "--set-aside", new_archive())
+    mirror(*demotion, status=1)
+    assert "keeps" not in mirror(*demotion, "--force")
     mirror("run", prod, standby, "--once")
     assert (values(standby), config(standby, "cleanup.policy")) == ([b"v"], "compact")
 
@@ -216,9 +216,8 @@ def test_the_plan_names_the_history_that_a_recreated_topic_lacks(prod, standby):
     create(prod, "orders", 1, {"cleanup.policy": "compact,delete"})
     for key in (b"history", b"common"):
         write(prod, "orders", key, key=key)
-    fail_over(prod, standby)
+    fail_over(prod, standby, diverged=["orders"])
     expire(standby, 1)
-    write(prod, "orders", b"diverged")
     assert "only the archive will have offsets 0 to 0" in mirror_back(prod, standby)
     assert values(prod) == [b"common"]
 

@@ -1,20 +1,22 @@
 """A demotion saves and removes only the diverged records."""
 import json
 import os
+import re
 import shlex
 import subprocess
 import sys
-from concurrent.futures import ThreadPoolExecutor
+import time
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "cli/backup"))
+import holds
 import manual
 from config_client import describe
-from dohle import DOHLE, Node, check_dohle, until
-from support import SMALL, Producer, accepted, backup, commit, committed, consumed, dohle, mirror, new_archive, objects_of, restore, write
+from dohle import DOHLE, Node, check_dohle
+from support import SMALL, Producer, accepted, backup, commit, committed, consumed, dohle, mirror, new_archive, objects_of, restore, running, write
 from topic_calls import delete_records
 from topic_client import create, delete
 
@@ -65,6 +67,12 @@ def diverge(prod, standby):
 
 def demote(prod, standby, archive, status=0):
     return mirror("demote", standby, prod, "--yes", "--set-aside", archive, status=status)
+
+
+def run_hint(output, live):
+    """The demotion that it prints for applications that run on this cluster."""
+    command = re.search(f"if your applications run on {live.address}, run `dohle ([^`]*)`", output)[1]
+    return dohle(*shlex.split(command.replace("ARCHIVE", str(new_archive()))), "--yes")
 
 
 def interrupt(faulty, standby, archive, passed):
@@ -274,8 +282,7 @@ def test_the_cluster_that_has_taken_over_is_demoted_only_by_force(prod, standby,
     diverge(prod, standby)
     refusal = mirror("demote", prod, standby, "--yes", "--set-aside", new_archive(), *options, status=1)
     assert f"--from {standby.address} -b {prod.address}" in refusal and write(standby, "orders", b"live") == 2
-    forced = refusal.rpartition("run `dohle ")[2].partition("`")[0]
-    dohle(*forced.replace("ARCHIVE", str(new_archive())).split(), "--yes")
+    run_hint(refusal, prod)
     assert values(standby) == [b"common"]
 
 
@@ -374,14 +381,14 @@ def test_a_tail_that_is_put_back_leaves_no_transaction_open(prod, standby, is_pr
 
 
 @pytest.mark.parametrize("options", [("--topic", "orders"), ("--exclude-topic", "other")])
-@pytest.mark.parametrize("is_forced", [False, True])
-def test_the_hints_of_a_refused_demotion_keep_its_selection(prod, standby, options, is_forced):
+@pytest.mark.parametrize("is_drill", [False, True])
+def test_the_hints_of_a_refused_demotion_keep_its_selection(prod, standby, options, is_drill):
     create(prod, "other")
     diverge(prod, standby)
     for topic in ("orders", "other"):
         write(standby, topic, b"live")
-    hints = mirror("demote", prod, standby, "--yes", *options, status=1).split("`")[1::2]
-    assert "demoted: topics 1" in dohle(*hints[is_forced].replace("ARCHIVE", str(new_archive())).split()[1:], "--yes")
+    refusal = mirror("demote", prod, standby, "--yes", *options, status=1)
+    assert "demoted: topics 1" in run_hint(refusal, prod if is_drill else standby)
     assert (write(prod, "other", b"later"), write(standby, "other", b"later")) == (0, 1)
 
 
@@ -407,34 +414,98 @@ def test_a_promoted_topic_without_new_records_is_not_demoted_by_name(prod, stand
     assert write(standby, "orders", b"live") == 1
 
 
-def while_writing(faulty, command):
-    """Returns the command's result. A record is written before each of its ListOffsets requests is handled."""
-    def control(*words):
-        return json.loads(check_dohle("fault", "--control", faulty.control, *words).stdout)
-
-    hold = ("add", "api=ListOffsets", "delay_ms=600000")
-    rule = control(*hold)["id"]
-    with ThreadPoolExecutor() as pool:
-        result = pool.submit(command)
-        while until(lambda rule=rule: result.done() or control("rule", rule)["fired"]) and not result.done():
-            write(faulty, "orders", b"live")
-            held, rule = rule, control(*hold)["id"]
-            control("remove", held)
-    control("reset")
-    return result.result()
+def drill(prod, standby, *options):
+    create(prod, "orders")
+    write(prod, "orders", b"common")
+    mirror("run", prod, standby, "--once", *options)
+    promote(standby)
 
 
 @pytest.mark.parametrize("options", [(), ("--rename", "*=drill.*")])
-def test_a_cluster_whose_applications_have_not_moved_is_demoted_only_by_force(faulty, standby, options):
-    create(faulty, "orders")
-    write(faulty, "orders", b"common")
-    mirror("run", faulty, standby, "--once", *options)
+@pytest.mark.parametrize("fields", [{}, {"first_ms": 1000}, {"first_ms": -1}], ids=["now", "old", "none"])
+def test_records_from_after_the_promotion_are_removed_only_by_force(prod, standby, options, fields):
+    drill(prod, standby, *options)
+    write(prod, "orders", b"live", **fields)
+    refusal = demote(prod, standby, new_archive(), status=1)
+    assert "orders-0 from offset 1 on" in refusal and f"by 0 offsets in {standby.address}, and by 1 in {prod.address}" in refusal
+    assert write(prod, "orders", b"live") == 2
+    run_hint(refusal, standby)
+    assert values(prod) == [b"common"]
+
+
+@pytest.mark.parametrize("command", [("demote", "--yes"), ("run", "--once"), ("status",)])
+def test_the_first_hint_after_a_drill_leaves_a_quiet_production_alone(prod, standby, command):
+    drill(prod, standby)
+    write(standby, "orders", b"a test")
+    output = mirror(command[0], prod, standby, *command[1:], status=1)
+    dohle(*shlex.split(re.search("hint: .*?`dohle ([^`]*)`", output)[1]))
+    assert write(prod, "orders", b"live") == 1
+    run_hint(mirror("demote", prod, standby, "--yes", status=1), prod)
+    mirror("run", prod, standby, "--once")
+    assert values(standby) == [b"common", b"live"]
+
+
+@pytest.mark.parametrize(("passed", "is_writable"), [(0, True), (1, False)], ids=["before the plan", "after the confirmation"])
+def test_a_record_that_arrives_during_the_demotion_stays(faulty, standby, passed, is_writable):
+    diverge(faulty, standby)
+    with (holds.requests(faulty.control, f"api=IncrementalAlterConfigs skip={passed} times=1") as hold,
+          running("mirror", "demote", "--yes", "--set-aside", new_archive(), "--from", standby.address, "-b", faulty.address) as process):
+        hold.wait()
+        write(faulty, "orders", b"live")
+        hold.release()
+        output = process.communicate()[0]
+    assert process.returncode == 1 and "from offset 3 on" in output, output
+    demote(faulty, standby, new_archive(), status=1)
+    if not is_writable:
+        dohle(*shlex.split(re.search("writable with `dohle ([^`]*)`", output)[1]), "--yes")
+    assert write(faulty, "orders", b"later") == 4
+
+
+def test_a_marker_from_after_the_promotion_needs_no_force(prod, standby):
+    create(prod, "orders")
+    write(prod, "orders", b"common")
+    mirror("run", prod, standby, "--once")
+    producer = Producer(prod, "p")
+    producer.write("orders", b"aborted")
     promote(standby)
-    refusal = while_writing(faulty, lambda: demote(faulty, standby, new_archive(), status=1))
-    assert "still get records" in refusal and write(faulty, "orders", b"live") > 1
-    forced = refusal.rpartition("run `dohle ")[2].partition("`")[0]
-    dohle(*shlex.split(forced.replace("ARCHIVE", str(new_archive()))), "--yes")
-    assert values(faulty) == [b"common"]
+    producer.end(False)
+    demote(prod, standby, new_archive())
+
+
+def test_without_a_stored_promotion_no_record_is_removed(prod, standby):
+    diverge(prod, standby)
+    dohle("group", "delete", "__dohle_mirror", "-b", standby.address)
+    assert "has taken over" in mirror("demote", prod, standby, "--yes", status=1)
+    run_hint(demote(prod, standby, new_archive(), status=1), standby)
+    assert values(prod) == [b"common"]
+
+
+def test_a_mirror_that_still_runs_does_not_replace_the_promotion(prod, faulty):
+    create(prod, "orders")
+    write(prod, "orders", b"common")
+    mirror("run", prod, faulty, "--once")
+    with (holds.requests(faulty.control, "api=OffsetCommit times=1") as hold,
+          running("mirror", "run", "--once", "--from", prod.address, "-b", faulty.address) as process):
+        hold.wait()
+        promote(faulty)
+        hold.release()
+        process.communicate()
+    assert "was promoted at" in mirror("demote", prod, faulty, "--yes", status=1)
+
+
+def test_a_promotion_outlasts_the_checkpoints(prod):
+    with Node({**SETTINGS, "offsets.retention.minutes": 1}) as standby:
+        diverge(prod, standby)
+        expiries = re.findall(r'"?expireTimestamp"?[:=] ?(\d+)', dohle("log", "dump", *Path(standby.directory).glob("__consumer_offsets-0/*.log"), "--records"))
+        assert max(map(int, expiries)) > (time.time() + 10 * 365 * 86400) * 1000
+
+
+def test_a_failover_does_not_need_to_store_its_promotion(prod, faulty):
+    create(prod, "orders")
+    mirror("run", prod, faulty, "--once")
+    dohle("fault", "--control", faulty.control, "add", "api=OffsetCommit", "error=GROUP_AUTHORIZATION_FAILED")
+    assert "could not store" in dohle("mirror", "promote", "--without-source", "--yes", "--retry-for", 1, "-b", faulty.address)
+    assert write(faulty, "orders", b"v") == 0
 
 
 def test_the_users_are_listed_without_a_null_list(faulty, standby):

@@ -310,7 +310,7 @@ def test_a_record_that_arrives_during_an_adoption_is_kept(prod, faulty, tmp_path
         force(faulty, "--topic", "orders")
         assert write(faulty, "orders", b"v") == 1
     else:
-        assert "set aside and verified" in mirror("demote", prod, faulty, "--set-aside", tmp_path / "archive", "--yes")
+        assert "set aside and verified" in mirror("demote", prod, faulty, "--set-aside", tmp_path / "archive", "--yes", "--force")
         mirror("run", prod, faulty, "--once")
 
 
@@ -587,13 +587,22 @@ def steps(heading, prod, standby):
     return [shlex.split(line)[1:] for line in text.splitlines()]
 
 
-def test_the_drill_of_the_manual(prod, standby):
+@pytest.mark.parametrize("history", ["none", "restore", "switch"])
+def test_the_drill_of_the_manual(prod, standby, history):
+    if history == "restore":
+        backup(archive := new_archive(), prod)
+        restore(archive, prod, "--rename", "orders=restored", "--skip", "groups")
+    for source, target in ((prod, standby), (standby, prod)) if history == "switch" else ():
+        mirror("run", source, target, "--once")
+        mirror("promote", source, target, "--yes")
+        mirror("demote", target, source, "--yes")
     *setup, cleanup = steps("Run a failover drill", prod, standby)
     with running(*steps("Start a mirror", prod, standby)[0]) as process:
         assert any(line.startswith("mirrored: ") for line in process.stdout)
         for step in setup:
             dohle(*step)
         assert write(standby, "drill.orders", b"v") == 2
+        mirror("status", prod, standby)
         dohle(*cleanup)
         write(prod, "orders", b"c")
         until(lambda: offset(standby, "orders") == 3, "the mirror to go on")

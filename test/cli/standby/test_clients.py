@@ -190,9 +190,10 @@ def test_clients_return_to_the_first_cluster(nodes, diverges):
     prod, standby = nodes
     old = producer_id(prod)
     send(prod, old, 0)
-    fail_over(prod, standby)
+    mirror("run", prod, standby, "--once")
     if diverges:
         write(prod, "t", b"diverged")
+    promote(standby)
     send(standby, old, 1)
     mirror("demote", standby, prod, "--set-aside", new_archive(), "--yes")
     assert leader_epoch(prod) > leader_epoch(standby)
@@ -213,7 +214,7 @@ def test_a_producer_outlives_repeated_failovers_that_lose_its_last_batch(nodes):
         assert epoch_end(target, leader_epoch(source)) == committed(target, "g", "t") == at + 1
         send(source, producer, 2 * at + 1)
         source, target = target, source
-        mirror("demote", source, target, "--set-aside", new_archive(), "--yes")
+        mirror("demote", source, target, "--set-aside", new_archive(), "--yes", "--force")
 
 
 def test_a_producer_returns_to_a_topic_that_lacks_its_batches_from_the_standby(nodes):

@@ -85,7 +85,7 @@ def record_demoted(name: str) -> None:
         append(old, "orders", b"diverged")
         append(new, "orders", b"after the failover")
         served = {"diverged": records_of(old, "orders"), "records": records_of(new, "orders")}
-        dohle_at(old, "mirror", "demote", "--yes", "--set-aside", diverged, "--from", new.bootstrap)
+        dohle_at(old, "mirror", "demote", "--yes", "--set-aside", diverged, "--from", new.bootstrap, *["--force"] * fixture_files.is_since(name, "0.8.0"))
         dohle_at(old, "mirror", "run", "--once", "--from", new.bootstrap)
         save(name, served, new, old, diverged)
 

@@ -7,6 +7,7 @@
 #include "copy/cluster/logins.h"
 #include "copy/mirror/own_state.h"
 #include "copy/mirror/standby/stored_options.h"
+#include "copy/mirror/standby/takeover.h"
 #include "gen/offset_delete_request.h"
 #include "gen/offset_delete_response.h"
 #include "text/view_text.h"
@@ -38,16 +39,17 @@ static enum copy_result find_users(struct mirror *mirror)
 
 /* ---- topics ---------------------------------------------------------------------------------- */
 
-/* A cluster that has never been in production may have topics of its own. */
+/* A cluster that has never been in production may have topics of its own. A drill promotes its copy
+ * after the source has taken over. */
 static void find_topics(struct mirror *mirror)
 {
-    bool has_taken_over = false;
-    backup_foreach (topic, mirror->source.topics)
-        has_taken_over |= mirror_range_of(&mirror->from, topic->name) > 0;
-    if (!has_taken_over || !mirror_has_whole_cluster(mirror->job)) return;
+    struct takeover takeover = takeover_of_cluster(mirror);
+    if (takeover.by != TAKEOVER_BY_SOURCE || !mirror_has_whole_cluster(mirror->job)) return;
     backup_foreach (topic, mirror->local.topics)
         if (backup_config(topic, RESTORE_CONFIG).size == 0 &&
-            backup_find_topic(&mirror->source, topic->name) == NULL)
+            backup_find_topic(&mirror->source, topic->name) == NULL &&
+            mirror_checkpoints_of(&mirror->checkpoints, topic->name, topic->id).state.promoted_ms <
+                takeover.promoted_ms)
             *BACKUP_ADD(&mirror->arena, mirror->leftovers.topics) = topic->name;
 }
 

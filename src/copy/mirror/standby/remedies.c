@@ -150,6 +150,19 @@ const char *remedies_demote(struct mirror *mirror,
     return mirror_command(mirror, direction, view_string(words));
 }
 
+/* The first hint changes nothing, because the wrong one of the others demotes production. */
+void remedies_print_directions(struct mirror *mirror, const char *flags)
+{
+    struct copy_job *job = mirror->job;
+    copy_hint(job, "to see where your consumers are, run `%s` and `%s`",
+              remedies_in_source(mirror, "group list"), remedies_here(mirror, "group list"));
+    copy_hint(job, "if your applications run on %s, run `%s`", job->options.from,
+              remedies_demote(mirror, REMEDY_FORWARD, flags));
+    if (!capabilities_is_kafka(&mirror->from))
+        copy_hint(job, "if your applications run on %s, run `%s`", mirror->to.talk.config.bootstrap,
+                  remedies_demote(mirror, REMEDY_BACKWARD, flags));
+}
+
 const char *remedies_run(struct mirror *mirror)
 {
     struct view words = VIEW("run");
@@ -219,53 +232,38 @@ static void print_for_moved(struct mirror *mirror)
 {
     struct view words = view_of_string(remedies_run(mirror));
     backup_foreach (topic, mirror->topics)
-        if (takeover_of_topic(mirror, topic) == TAKEOVER_BY_LOCAL)
+        if (topic->state == MIRROR_CONFLICT &&
+            takeover_of_topic(mirror, topic->source).by == TAKEOVER_BY_LOCAL)
             words = view_format(&mirror->arena, "%.*s%s", VIEW_ARG(words),
                                 option(mirror, "--exclude-topic", topic->source->name));
     copy_hint(mirror->job, "to leave out the topics that have moved here, run `%.*s`",
               VIEW_ARG(words));
 }
 
-static void print_for_conflicts(struct mirror *mirror)
+static void print_for_conflict(struct mirror *mirror, const struct mirror_topic *topic)
 {
-    struct copy_job *job = mirror->job;
-    const char *demotion = "demote --set-aside ARCHIVE";
-    switch (takeover_of_cluster(mirror)) {
-    case TAKEOVER_BY_LOCAL:
-        if (!mirror_is_forgotten(mirror)) {
-            print_for_moved(mirror);
-            return;
-        }
-        if (!capabilities_is_kafka(&mirror->from))
-            copy_hint(job,
-                      "this cluster has taken over; to make the other one its standby, run `%s`",
-                      mirror_command(mirror, REMEDY_BACKWARD, demotion));
-        else
-            copy_hint(job, "this cluster has taken over, so its mirror is no longer needed");
-        return;
-    case TAKEOVER_BY_SOURCE:
-        copy_hint(job, "the source has taken over; to make this cluster its standby, run `%s`",
-                  mirror_command(mirror, REMEDY_FORWARD, demotion));
-        return;
-    case TAKEOVER_UNKNOWN: break;
-    }
-    backup_foreach (topic, mirror->topics) {
-        if (topic->state != MIRROR_CONFLICT || topic->is_complete) continue;
-        copy_hint(job, "if no application uses topic %s here, run `%s`",
+    struct takeover takeover = takeover_of_cluster(mirror);
+    if (takeover.by == TAKEOVER_UNKNOWN)
+        copy_hint(mirror->job, "if no application uses topic %s here, run `%s --force`",
                   quoted(mirror, topic->name), demote_topic(mirror, topic));
-        return;
-    }
+    else if (takeover.by == TAKEOVER_BY_LOCAL && !mirror_is_forgotten(mirror))
+        print_for_moved(mirror);
+    else if (takeover.by == TAKEOVER_BY_LOCAL && capabilities_is_kafka(&mirror->from))
+        copy_hint(mirror->job, "this cluster has taken over, so its mirror is no longer needed");
+    else
+        remedies_print_directions(mirror, "--set-aside ARCHIVE");
 }
 
 void remedies_print(struct mirror *mirror)
 {
     uint32_t count = 0;
-    bool has_conflict = false;
+    const struct mirror_topic *conflict = NULL;
     backup_foreach (topic, mirror->topics) {
-        has_conflict |= topic->state == MIRROR_CONFLICT && !topic->is_complete;
+        if (conflict == NULL && topic->state == MIRROR_CONFLICT && !topic->is_complete)
+            conflict = topic;
         if (needs_operator(mirror, topic) && count++ < NAMED_MAX) print_for_copy(mirror, topic);
     }
-    if (has_conflict) print_for_conflicts(mirror);
+    if (conflict != NULL) print_for_conflict(mirror, conflict);
 }
 
 /* ---- leftovers ------------------------------------------------------------------------------- */

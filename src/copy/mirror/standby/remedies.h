@@ -23,6 +23,9 @@ const char *remedies_demote(struct mirror *mirror,
                             enum remedy_direction direction,
                             const char *flags);
 
+/* Prints that command for each direction, and favours neither. */
+void remedies_print_directions(struct mirror *mirror, const char *flags);
+
 /* `dohle mirror run` with the mirror's options, as far as they are known. */
 const char *remedies_run(struct mirror *mirror);
 

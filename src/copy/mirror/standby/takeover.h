@@ -1,20 +1,19 @@
-/* takeover.h - which of two clusters has taken over from the other.
+/* takeover.h - which of two clusters has taken over from the other, and what a demotion may remove.
  *
- * A promotion moves a topic to a range of leader epochs above its source's (base/copy_ranges.h). So
- * of two writable topics, the one in the higher range was promoted last. A recreated topic starts
- * in range 0 again, and can contradict the others. So a topic with that range counts only if there
- * is no other, and then the one that was a mirror last decides, also among the topics whose
- * demotion is complete.
- */
+ * A promotion stores its source and its time. A drill does the same, so nothing here shows where
+ * the applications run. In doubt, only the operator decides, with --force. */
 #pragma once
 
 #include "copy/mirror/mirror.h"
 
-enum takeover { TAKEOVER_UNKNOWN, TAKEOVER_BY_LOCAL, TAKEOVER_BY_SOURCE };
+struct takeover {
+    enum { TAKEOVER_UNKNOWN, TAKEOVER_BY_SOURCE, TAKEOVER_BY_LOCAL } by;
+    int64_t promoted_ms; /* Wall clock. 0: it is not stored. */
+};
 
-/* Both are for after a survey. Only a topic that is writable in both clusters shows anything. */
-enum takeover takeover_of_topic(const struct mirror *mirror, const struct mirror_topic *topic);
-enum takeover takeover_of_cluster(const struct mirror *mirror);
+/* Both are for after a survey. A cluster's is the latest of the topics that both clusters have. */
+struct takeover takeover_of_topic(const struct mirror *mirror, const struct backup_topic *source);
+struct takeover takeover_of_cluster(const struct mirror *mirror);
 
 /* After a survey: whether the source has a selected topic that mirrors this cluster. */
 bool takeover_is_mirrored_by_source(const struct mirror *mirror);
@@ -23,9 +22,13 @@ bool takeover_is_mirrored_by_source(const struct mirror *mirror);
  * this cluster. */
 MUST_USE enum copy_result takeover_check_mirror(struct mirror *mirror);
 
-/* Part of a step, after a survey for a demotion. Fails if the local cluster is the one in use. */
+/* Part of a step, before the topics of a demotion are compared: sets each `promoted_ms`, and fails
+ * if this cluster has taken over. Named topics pass, because a stopped one is saved that way. */
 MUST_USE enum copy_result takeover_check_demotion(struct mirror *mirror);
 
-/* After that has let TAKEOVER_BY_LOCAL pass, and the topics were compared. Fails for a promoted
- * topic that had not stopped, because applications may use it although it has no new record. */
+/* After the comparison: fails for such a topic if it has not diverged. */
 MUST_USE enum copy_result takeover_check_stopped(struct mirror *mirror);
+
+/* A step for a struct mirror. Fails if a local record from `checked_end` on may be newer than the
+ * promotion, and otherwise advances that offset. */
+MUST_USE enum copy_result takeover_check_records(void *context);
