@@ -45,10 +45,10 @@ struct view mirror_checkpoints_format(struct arena *arena, struct mirror_entry e
     if (state == NULL) return text;
     text = view_format(
         arena,
-        "%.*s mirror=%lld condition=%d differences=%u followed=%lld configs=%lld source=%.*s promoted=%lld",
+        "%.*s mirror=%lld condition=%d differences=%u followed=%lld configs=%lld source=%.*s promoted=%lld access=%.*s",
         VIEW_ARG(text), (long long)state->mirror_id, (int)state->condition, state->differences,
         (long long)state->followed_ms, (long long)state->configs_hash, VIEW_ARG(state->source),
-        (long long)state->promoted_ms);
+        (long long)state->promoted_ms, VIEW_ARG(state->access));
     if (report == NULL) return text;
     return view_format(
         arena,
@@ -113,7 +113,8 @@ static struct mirror_topic_state parse_state(struct view text)
                                        (uint32_t)differences,
                                        .configs_hash = number(text, "configs", 0),
                                        .source = field(text, "source"),
-                                       .promoted_ms = number(text, "promoted", 0)};
+                                       .promoted_ms = number(text, "promoted", 0),
+                                       .access = field(text, "access")};
 }
 
 /* Keeps the latest of each mirror. */

@@ -1,13 +1,13 @@
 /* access.c - follows the source's ACLs and quotas.
  *
- * An entry that only the local cluster has may be its own, or one that the source has deleted.
- * Nothing shows which, so the operator decides with --delete-extra and --exclude-user. */
+ * It deletes the entries that the source has deleted (standby/origins.h). About the others that
+ * only the local cluster has, the operator decides with --delete-extra and --exclude-user. */
 #include "base/copy_ranges.h"
 #include "copy/cluster/capabilities.h"
 #include "copy/cluster/capture.h"
 #include "copy/cluster/denied_topics.h"
 #include "copy/cluster/protection.h"
-#include "copy/mirror/mirror.h"
+#include "copy/mirror/standby/origins.h"
 #include "copy/restore/restore.h"
 #include "core/acl/acl.h"
 #include "gen/delete_acls_request.h"
@@ -73,18 +73,29 @@ static bool names_one_topic(const struct backup_acl *acl)
            !view_is(acl->resource, "*");
 }
 
-/* The ACLs of a topic that has moved here belong to this cluster. Its leader epoch shows that it
- * was a copy, and has become writable. */
+/* Its leader epoch shows that it was a copy, and has become writable. */
+static bool was_copy(const struct mirror *mirror, struct view topic)
+{
+    int32_t range = mirror_range_of(&mirror->to, topic);
+    return range > 0 && copy_range_is_writable(range);
+}
+
+static bool has_moved_topics(const struct mirror *mirror)
+{
+    backup_foreach (topic, mirror->to.talk.metadata->topics)
+        if (was_copy(mirror, topic->name) &&
+            (mirror->topics.count == 0 || talk_find_topic(&mirror->from.talk, topic->name) != NULL))
+            return true;
+    return false;
+}
+
+/* The ACLs of a topic that has moved here belong to this cluster. */
 static bool is_left_out(const struct mirror *mirror, const struct backup_acl *acl)
 {
-    if (protection_is_excluded(mirror->job, acl)) return true;
-    if (!names_one_topic(acl) ||
-        !selection_matches(&mirror->job->options.exclude_topic, acl->resource) ||
-        !mirror_has_whole_cluster(mirror->job))
-        return false;
-    const partition_metadata *local = talk_find_partition(&mirror->to.talk, acl->resource, 0);
-    int32_t range = local == NULL ? 0 : copy_range_of(local->leader_epoch);
-    return range > 0 && copy_range_is_writable(range);
+    return protection_is_excluded(mirror->job, acl) ||
+           (names_one_topic(acl) &&
+            selection_matches(&mirror->job->options.exclude_topic, acl->resource) &&
+            mirror_has_whole_cluster(mirror->job) && was_copy(mirror, acl->resource));
 }
 
 /* A state with the selected ACLs that `from` has and `other` lacks. Both lists are sorted. */
@@ -336,18 +347,40 @@ static bool protects_copy(const struct mirror *mirror,
            (allows_everyone || (acl->permission == ACL_DENY && acl->operation == ACL_READ));
 }
 
-static enum copy_result find_extra_acls(struct mirror *mirror, struct backup_state *extra)
+static bool deletes_extra(const struct mirror *mirror, const char *what)
 {
+    return selection_matches(&mirror->job->options.delete_extra, view_of_string(what));
+}
+
+static bool covers_source_topic(const struct mirror *mirror, const struct backup_acl *acl)
+{
+    backup_foreach (topic, mirror->source.topics)
+        if (protection_covers(acl, topic->name)) return true;
+    return false;
+}
+
+/* Of the ACLs that the source lacks, finds those to delete, and the leftovers. Applications that
+ * have moved here may need one that the source has deleted. A drill's own concern nothing of the
+ * source. */
+static enum copy_result find_extra_acls(struct mirror *mirror, struct backup_state *unwanted)
+{
+    const struct backup_state extra = subtract_acls(mirror, &mirror->local, &mirror->source);
+    const struct names origins = origins_read(mirror);
     struct default_access here = {0};
     bool has_candidate = false;
-    uint32_t kept = 0;
-    *extra = subtract_acls(mirror, &mirror->local, &mirror->source);
-    backup_foreach (acl, extra->acls)
+    bool is_in_use = has_moved_topics(mirror);
+    backup_foreach (acl, extra.acls)
         has_candidate |= names_one_topic(acl);
     enum copy_result result = has_candidate ? default_access_read(&mirror->to, &here) : COPY_OK;
-    backup_foreach (acl, extra->acls)
-        if (!protects_copy(mirror, acl, &here)) extra->acls.items[kept++] = *acl;
-    extra->acls.count = kept;
+    backup_foreach (acl, extra.acls) {
+        if (protects_copy(mirror, acl, &here)) continue;
+        enum origin origin = origins_of_acl(&origins, acl);
+        bool covers = covers_source_topic(mirror, acl);
+        if (deletes_extra(mirror, "acls") || (origin == ORIGIN_SOURCE && (covers || !is_in_use)))
+            *BACKUP_ADD(&mirror->arena, unwanted->acls) = *acl;
+        else if (origin != ORIGIN_LOCAL || covers || acl->resource_type == ACL_CLUSTER)
+            *BACKUP_ADD(&mirror->arena, mirror->leftovers.access.acls) = *acl;
+    }
     return result;
 }
 
@@ -382,28 +415,25 @@ static enum copy_result copy_acls(struct mirror *mirror)
     struct backup_state missing = subtract_acls(mirror, source, local);
     result = check_group_denials(mirror, missing);
     if (result != COPY_OK) return result;
-    const struct backup_state none = {0};
+    struct backup_state unwanted = {0};
     if (mirror->promoted_count > 0) {
-        result = protect_uncovered(mirror, &none);
+        result = protect_uncovered(mirror, &unwanted);
         return result == COPY_OK ? copy_topic_acls(mirror, &missing) : result;
     }
-    struct backup_state extra;
-    result = find_extra_acls(mirror, &extra);
+    result = find_extra_acls(mirror, &unwanted);
     if (result != COPY_OK) return result;
-    bool deletes = selection_matches(&mirror->job->options.delete_extra, VIEW("acls"));
     if ((missing.acls.count > 0 && mirrors_another_cluster(mirror)) ||
-        (deletes && extra.acls.count > 0 && refuses_deletion(mirror)))
+        (deletes_extra(mirror, "acls") && unwanted.acls.count > 0 && refuses_deletion(mirror)))
         return COPY_FAILED;
-    result = protect_uncovered(mirror, deletes ? &extra : &none);
+    result = protect_uncovered(mirror, &unwanted);
     if (result == COPY_OK) result = restore_create_acls(&mirror->to, &missing);
-    while (result == COPY_OK && deletes && extra.acls.count > 0) {
-        uint32_t count = MIN(extra.acls.count, FILTERS_PER_REQUEST);
-        extra.acls.count -= count;
+    while (result == COPY_OK && unwanted.acls.count > 0) {
+        uint32_t count = MIN(unwanted.acls.count, FILTERS_PER_REQUEST);
+        unwanted.acls.count -= count;
         mirror->has_deleted_acls = true;
-        result = delete_acls(&mirror->to, &extra.acls.items[extra.acls.count], count);
+        result = delete_acls(&mirror->to, &unwanted.acls.items[unwanted.acls.count], count);
     }
     if (result != COPY_OK) return result;
-    mirror->leftovers.access.acls = extra.acls;
     mirror->report.acls_ms = mirror->surveyed_ms;
     return COPY_OK;
 }
@@ -418,13 +448,15 @@ static enum copy_result handle_extra_quotas(struct mirror *mirror)
 {
     enum copy_result result = COPY_OK;
     const struct restore_quota_index source = restore_index_quotas(&mirror->source, &mirror->arena);
+    const struct names origins = origins_read(mirror);
+    bool deletes = deletes_extra(mirror, "quotas");
     backup_foreach (quota, mirror->local.quotas) {
         if (!is_selected(mirror->job, quota) || restore_find_quota(&source, quota) != NULL)
             continue;
-        if (!selection_matches(&mirror->job->options.delete_extra, VIEW("quotas")))
+        if (!deletes && origins_of_quota(&origins, quota) != ORIGIN_SOURCE)
             *BACKUP_ADD(&mirror->arena, mirror->leftovers.access.quotas) = *quota;
-        else if (result == COPY_OK)
-            result = refuses_deletion(mirror)
+        else if (result == COPY_OK && mirror->operation != MIRROR_STATUS)
+            result = deletes && refuses_deletion(mirror)
                          ? COPY_FAILED
                          : restore_change_quota(&mirror->to, quota, RESTORE_QUOTA_DELETE);
     }
@@ -450,36 +482,26 @@ static enum copy_result copy_quotas(struct mirror *mirror)
     return result == COPY_OK ? handle_extra_quotas(mirror) : result;
 }
 
-/* Whether all topics have moved here, and --exclude-topic leaves them out. */
-static bool has_only_moved_topics(const struct mirror *mirror)
-{
-    backup_foreach (topic, mirror->to.talk.metadata->topics)
-        if (mirror->topics.count == 0 && mirror_range_of(&mirror->to, topic->name) > 0 &&
-            copy_range_is_writable(mirror_range_of(&mirror->to, topic->name)))
-            return true;
-    return false;
-}
-
 enum copy_result mirror_copy_access(struct mirror *mirror)
 {
-    if (has_only_moved_topics(mirror)) return COPY_OK;
+    if (mirror->topics.count == 0 && has_moved_topics(mirror)) return COPY_OK;
     if (!mirror_has_whole_cluster(mirror->job)) return protect_new_copies(mirror);
     if (mirror->promoted_count > 0) return copy_acls(mirror);
     if (mirror->job->options.delete_extra.count > 0 && mirrors_another_cluster(mirror))
         return COPY_FAILED;
     enum copy_result result = copy_acls(mirror);
-    return result == COPY_OK ? copy_quotas(mirror) : result;
+    if (result == COPY_OK) result = copy_quotas(mirror);
+    if (result == COPY_OK) origins_update(mirror);
+    return result;
 }
 
-static bool leaves_extra(const struct copy_job *job, const char *what)
+static bool leaves_extra(const struct mirror *mirror, const char *what)
 {
-    return mirror_copies_access(job, what) &&
-           !selection_matches(&job->options.delete_extra, view_of_string(what));
+    return mirror_copies_access(mirror->job, what) && !deletes_extra(mirror, what);
 }
 
 static enum copy_result compare_acls(struct mirror *mirror)
 {
-    struct backup_state extra = {0};
     enum copy_result result = mirror_of_source(
         mirror, capture_readable_acls(&mirror->from, &mirror->arena, &mirror->source));
     if (result == COPY_OK && mirror->source.has_authorizer)
@@ -493,9 +515,7 @@ static enum copy_result compare_acls(struct mirror *mirror)
     }
     protection_sort(&mirror->source);
     protection_sort(&mirror->local);
-    result = find_extra_acls(mirror, &extra);
-    mirror->leftovers.access.acls = extra.acls;
-    return result;
+    return find_extra_acls(mirror, &(struct backup_state){0});
 }
 
 /* A user who only monitors may lack the permission to describe them. */
@@ -510,8 +530,8 @@ static bool shows_quotas(struct brokers *brokers)
 enum copy_result mirror_compare_access(struct mirror *mirror)
 {
     if (mirror->options.size == 0 || mirror->promoted_count > 0) return COPY_OK;
-    enum copy_result result = leaves_extra(mirror->job, "acls") ? compare_acls(mirror) : COPY_OK;
-    if (result != COPY_OK || !leaves_extra(mirror->job, "quotas") ||
+    enum copy_result result = leaves_extra(mirror, "acls") ? compare_acls(mirror) : COPY_OK;
+    if (result != COPY_OK || !leaves_extra(mirror, "quotas") ||
         !capabilities_lists_quotas(&mirror->from))
         return result;
     if (!shows_quotas(&mirror->from) || !shows_quotas(&mirror->to)) {

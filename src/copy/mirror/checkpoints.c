@@ -39,6 +39,7 @@ enum copy_result mirror_read_checkpoints(struct mirror *mirror)
             mirror_checkpoints_of(&mirror->checkpoints, topic->name, topic->local->id);
         topic->stored = stored.state;
         topic->configs_hash = stored.state.configs_hash;
+        topic->access = stored.state.access;
         for (uint32_t i = 0; i < MIN(stored.partition_count, topic->local->partitions.count); i++) {
             if (stored.partitions[i].stop >= BACKUP_UNCHECKED)
                 stored.partitions[i].stop = BACKUP_DIVERGED;
@@ -174,10 +175,12 @@ static bool is_refused(const struct mirror *mirror, const struct backup_topic *s
 static bool update_state(const struct mirror *mirror, struct mirror_topic *topic)
 {
     struct mirror_topic_state old = topic->stored;
-    struct mirror_topic_state now = {mirror->report.mirror_id, mirror_condition_of(mirror, topic),
+    struct mirror_topic_state now = {mirror->report.mirror_id,
+                                     mirror_condition_of(mirror, topic),
                                      .differences = topic->differences,
                                      .configs_hash = topic->configs_hash,
-                                     .source = mirror->source.cluster_id};
+                                     .source = mirror->source.cluster_id,
+                                     .access = topic->access};
     if (topic->state == MIRROR_FOLLOWING && is_refused(mirror, topic->source))
         now.condition = CONDITION_REFUSED;
     if (readiness_is_copying(now.condition))
@@ -187,7 +190,7 @@ static bool update_state(const struct mirror *mirror, struct mirror_topic *topic
     topic->stored = now;
     return now.condition != CONDITION_COPYING || now.condition != old.condition ||
            now.mirror_id != old.mirror_id || now.followed_ms != old.followed_ms ||
-           now.configs_hash != old.configs_hash;
+           now.configs_hash != old.configs_hash || !view_equal(now.access, old.access);
 }
 
 static void add_changed(struct mirror *mirror, struct mirror_topic *topic, struct commit *commit)
@@ -263,6 +266,7 @@ int16_t mirror_store_promotion(struct mirror *mirror, const struct backup_state 
         const struct mirror_checkpoint none = {0};
         if (mirror_source_of(local).size > 0) stored.state.source = mirror_source_of(local);
         stored.state.promoted_ms = now_ms;
+        stored.state.access = VIEW_EMPTY;
         struct view text = mirror_checkpoints_format(
             step,
             (struct mirror_entry){local->id, stored.partition_count > 0 ? stored.partitions : &none,

@@ -64,6 +64,7 @@ struct mirror_topic {
     bool has_own_groups;            /* Of a demotion; see leftovers_mark_groups(). */
     int64_t promoted_ms;            /* Of a demotion: when the source took over the topic, or 0. */
     int64_t configs_hash;           /* The next one of `stored`. */
+    struct view access;             /* Likewise. */
 };
 
 struct group_position {

@@ -188,10 +188,19 @@ def test_a_mirror_that_excludes_all_promoted_topics_changes_no_quota(prod, stand
     assert "alice" not in dohle("quota", "list", "-b", standby.address)
 
 
-def test_a_lifted_quota_is_a_difference_until_an_option_names_it(prod, standby):
+def test_a_lifted_quota_is_lifted_in_the_standby(prod, standby):
     dohle("quota", "set", "--user", "alice", "--client-defaults", "producer_byte_rate=1000", "-b", prod.address)
     mirror("run", prod, standby, "--once")
     dohle("quota", "delete", "--user", "alice", "--client-defaults", "-b", prod.address)
+    mirror("status", prod, standby)
+    assert "alice" in dohle("quota", "list", "-b", standby.address)
+    mirror("run", prod, standby, "--once")
+    assert "alice" not in dohle("quota", "list", "-b", standby.address)
+
+
+def test_an_own_quota_is_a_difference_until_an_option_names_it(prod, standby):
+    mirror("run", prod, standby, "--once")
+    dohle("quota", "set", "--user", "alice", "--client-defaults", "producer_byte_rate=1000", "-b", standby.address)
     remedy = mirror("status", prod, standby, "--max-lag", 3600, status=1).partition("run `dohle quota ")[2].partition("`")[0]
     mirror("run", prod, standby, "--once", "--exclude-user", "alice")
     mirror("status", prod, standby, "--max-lag", 3600)
