@@ -88,7 +88,7 @@ const char *readiness_explain_differences(uint32_t differences)
         "the mirror's user may not describe all selected topics of the source; change its ACLs there, or give --topic or --exclude-topic to `dohle mirror run`",
         "the mirror's user may not describe all selected groups of the source; change its ACLs there, or give --group or --skip groups to `dohle mirror run`",
         "this cluster has ACLs or quotas that the source does not have; the output of `dohle mirror run` names them, and that command's --delete-extra removes them",
-        "the two clusters have different users; the output of `dohle mirror run` names them, and that command's --exclude-user leaves one out",
+        "the two clusters have different users or SCRAM mechanisms; the output of `dohle mirror run` names them, and that command's --exclude-user leaves one out",
         "this cluster has writable topics that the source does not have; the output of `dohle mirror run` names them, and that command's --exclude-topic leaves one out",
         "this cluster has group offsets that the source does not have; the output of `dohle mirror run` names them, and that command's --exclude-group leaves one out",
     };

@@ -11,6 +11,7 @@
 #include "gen/incremental_alter_configs_response.h"
 #include "gen/tags/source_epoch.h"
 
+#define RESOURCE_BROKER 4
 #define CONFIG_SET      0
 #define CONFIG_DELETE   1
 #define OPERATIONS_MAX  5000U /* Kafka's controller writes at most 10,000 records for a request. */
@@ -315,6 +316,20 @@ enum copy_result brokers_describe(struct brokers *brokers,
             each(context, topics[i], configs);
         }
     }
+    return COPY_OK;
+}
+
+enum copy_result brokers_describe_broker(struct brokers *brokers, const topic_configs **out)
+{
+    int32_t id = brokers->talk.metadata->brokers.items->node_id;
+    struct describe_configs_request_describe_configs_resource resource = {
+        RESOURCE_BROKER, view_format(&brokers->talk.arena, "%d", id),
+        .configuration_keys.count = -1};
+    struct describe_configs_request request = {.resources.items = &resource, .resources.count = 1};
+    const struct describe_configs_response *response =
+        brokers_ask(brokers, id, &wire_describe_configs_request, &request, 4);
+    if (response == NULL || response->results.count != 1) return COPY_RETRY;
+    *out = response->results.items->error_code == KAFKA_NONE ? response->results.items : NULL;
     return COPY_OK;
 }
 

@@ -101,6 +101,11 @@ MUST_USE enum copy_result brokers_describe(struct brokers *brokers,
                                            brokers_visitor *each,
                                            void *context);
 
+/* The configs of one broker. `*out` is valid until the next request to the cluster, and NULL if
+ * this user may not read them. */
+MUST_USE enum copy_result brokers_describe_broker(struct brokers *brokers,
+                                                  const topic_configs **out);
+
 /* The null view if there is no such config. */
 struct view brokers_config(const topic_configs *configs, struct view name);
 

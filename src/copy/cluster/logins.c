@@ -7,6 +7,7 @@
 #include "base/sort.h"
 #include "copy/cluster/capabilities.h"
 #include "copy/selection.h"
+#include "core/config.h"
 #include "gen/describe_user_scram_credentials_request.h"
 #include "gen/describe_user_scram_credentials_response.h"
 
@@ -46,4 +47,37 @@ uint32_t logins_mechanisms_of(const struct logins *logins, struct view user)
             ? NULL
             : bsearch(&same, logins->list.items, logins->list.count, sizeof(same), compare_logins);
     return found == NULL ? 0 : found->mechanisms;
+}
+
+/* Whether any listener may offer the mechanism. What this user may not read counts as offered. */
+static bool offers(const topic_configs *broker, const char *mechanism)
+{
+    if (broker == NULL) return true;
+    backup_foreach (config, broker->configs)
+        if (view_is(config_without_listener(config->name), "sasl.enabled.mechanisms") &&
+            (config->value.null || config_list_has(config->value, view_of_string(mechanism))))
+            return true;
+    return false;
+}
+
+enum copy_result logins_find_disabled(struct brokers *from,
+                                      struct brokers *to,
+                                      const struct logins *users,
+                                      const char **out)
+{
+    static const char *const names[] = {[1] = "SCRAM-SHA-256", [2] = "SCRAM-SHA-512"};
+    const topic_configs *here = NULL;
+    const topic_configs *source = NULL;
+    uint32_t used = 0;
+    *out = NULL;
+    backup_foreach (login, users->list)
+        used |= login->mechanisms;
+    if (used == 0) return COPY_OK;
+    if (brokers_describe_broker(to, &here) != COPY_OK) return COPY_RETRY;
+    if (brokers_describe_broker(from, &source) != COPY_OK)
+        return brokers_later(to, "source cluster: %s", from->problem);
+    for (uint32_t i = 1; i < ARRAY_SIZE(names); i++)
+        if ((used & 1U << i) != 0 && offers(source, names[i]) && !offers(here, names[i]))
+            *out = names[i];
+    return COPY_OK;
 }

@@ -20,3 +20,10 @@ MUST_USE enum copy_result logins_read(struct brokers *brokers,
 
 /* 0 if there is no such user. O(log n). */
 uint32_t logins_mechanisms_of(const struct logins *logins, struct view user);
+
+/* A part of a step on `to`. Sets `*out` to a mechanism of these users that only `from` has enabled,
+ * or to NULL. */
+MUST_USE enum copy_result logins_find_disabled(struct brokers *from,
+                                               struct brokers *to,
+                                               const struct logins *users,
+                                               const char **out);

@@ -101,8 +101,9 @@ struct mirror_groups {
 struct leftovers {
     struct backup_state access; /* Only ACLs and quotas. */
     BACKUP_LIST(struct view) missing_users, extra_users, topics;
-    backup_pairs offsets; /* A group's id and a topic. */
-    uint32_t unknown;     /* A bit for each mirror_difference that this user may not check. */
+    const char *disabled_mechanism; /* See logins_find_disabled(). */
+    backup_pairs offsets;           /* A group's id and a topic. */
+    uint32_t unknown; /* A bit for each mirror_difference that this user may not check. */
 };
 
 enum mirror_operation {

@@ -11,7 +11,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
 import batches
 import s3_mock
-from dohle import DOHLE, check_dohle, until
+from dohle import DOHLE, Node, check_dohle, free_port, until
 from topic_calls import errors_of, values_of
 from topic_client import ask, fetch, list_offsets, try_produce
 
@@ -24,6 +24,13 @@ for variable in [name for name in os.environ if name.startswith("AWS_")]:
     del os.environ[variable]
 os.environ.update(AWS_ACCESS_KEY_ID=s3_mock.KEY_ID, AWS_SECRET_ACCESS_KEY=s3_mock.SECRET, AWS_REGION="us-east-1", AWS_EC2_METADATA_DISABLED="true",
                   AWS_CONFIG_FILE=os.devnull, AWS_SHARED_CREDENTIALS_FILE=os.devnull)
+
+
+def scram_node(settings, mechanism):
+    """A node with a second listener, which has that mechanism."""
+    node = Node(settings | {"listener.name.sasl_plaintext.sasl.enabled.mechanisms": mechanism})
+    node.settings["listeners"] += f",SASL_PLAINTEXT://127.0.0.1:{free_port()}"
+    return node
 
 
 def new_archive():

@@ -11,7 +11,7 @@ from dohle import Node, check_dohle, run_dohle, until
 from old_client import BROKER, GZIP, PREFIXED
 from old_kafka import MECHANISM, OldKafka, number_of
 from secured import AUTHORIZER
-from support import SMALL, backup, dohle, mirror, new_archive, restore, running
+from support import SMALL, backup, dohle, mirror, new_archive, restore, running, scram_node
 
 YEAR_MS, RETENTION_BYTES = 8760 * 3600000, 1 << 40
 SETTINGS = {**SMALL, "dohle.shards": 1, "authorizer.class.name": AUTHORIZER, "super.users": "User:ANONYMOUS"}
@@ -61,7 +61,7 @@ def filled_kafka(version, tmp_path_factory):
 
 @pytest.fixture(name="node")
 def empty_node():
-    with Node(SETTINGS) as node:
+    with scram_node(SETTINGS, MECHANISM) as node:
         yield node
 
 

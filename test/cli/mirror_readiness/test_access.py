@@ -1,4 +1,4 @@
-"""A mirror takes back the ACLs that it has copied, and no others."""
+"""A mirror takes back the ACLs that it has copied, and no others. Its standby admits the source's users."""
 import sys
 from pathlib import Path
 
@@ -6,9 +6,9 @@ import pytest
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "cli/backup"))
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "security/acls"))
-from dohle import Node
+from dohle import Node, check_dohle
 from secured import ANY_ACL, AUTHORIZER, acl
-from support import SMALL, accepted, dohle, mirror
+from support import SMALL, accepted, dohle, mirror, scram_node
 from topic_calls import values_of
 from topic_client import create, delete
 
@@ -91,3 +91,17 @@ def test_applications_that_have_moved_keep_their_acls(prod, standby):
     revoke(prod)
     mirror("run", prod, standby, "--once", "--exclude-topic", "orders")
     assert values_of(accepted(standby, "DescribeAcls", 3, ANY_ACL), "Principal") == ["User:moved"] * 2
+
+
+@pytest.mark.parametrize("mechanism", ["SCRAM-SHA-256", "SCRAM-SHA-512"])
+def test_the_mechanism_of_a_user_must_be_enabled(mechanism):
+    with scram_node(SETTINGS, "SCRAM-SHA-512") as prod, scram_node(SETTINGS, mechanism) as standby:
+        create(prod, "orders")
+        for node in (prod, standby):
+            check_dohle("user", "set", "alice", "--mechanism", "SCRAM-SHA-512", "-b", node.address, input="secret\n")
+        differs = mechanism != "SCRAM-SHA-512"
+        assert ("no user can log in here with SCRAM-SHA-512" in mirror("run", prod, standby, "--once")) == differs
+        mirror("status", prod, standby, status=int(differs))
+        dohle("mirror", "status", "-b", standby.address, status=int(differs))
+        mirror("run", prod, standby, "--once", "--skip", "users")
+        mirror("status", prod, standby)

@@ -1,11 +1,9 @@
 /* preview_brokers.c - the broker configs of preview.h. It compares one broker of each cluster. */
 #include "copy/mirror/preview/preview_parts.h"
 #include "core/config.h"
-#include "gen/describe_configs_request.h"
 #include "text/view_text.h"
 
-#define RESOURCE_BROKER 4
-#define SOURCE_DEFAULT  5
+#define SOURCE_DEFAULT 5
 
 /* Those that applications notice. Listeners, files and threads belong to each cluster. */
 static const char *const compared[] = {
@@ -41,21 +39,6 @@ static const char *const compared[] = {
     "transactional.id.expiration.ms",
     "unclean.leader.election.enable",
 };
-
-/* `*out` is valid until the next request to the cluster, and NULL if this user may not read it. */
-static enum copy_result describe(struct brokers *brokers, const topic_configs **out)
-{
-    int32_t id = brokers->talk.metadata->brokers.items->node_id;
-    struct describe_configs_request_describe_configs_resource resource = {
-        RESOURCE_BROKER, view_format(&brokers->talk.arena, "%d", id),
-        .configuration_keys.count = -1};
-    struct describe_configs_request request = {.resources.items = &resource, .resources.count = 1};
-    const struct describe_configs_response *response =
-        brokers_ask(brokers, id, &wire_describe_configs_request, &request, 4);
-    if (response == NULL || response->results.count != 1) return COPY_RETRY;
-    *out = response->results.items->error_code == KAFKA_NONE ? response->results.items : NULL;
-    return COPY_OK;
-}
 
 static bool is_set(const topic_configs *configs, const char *name)
 {
@@ -108,8 +91,9 @@ enum copy_result preview_broker_configs(struct preview *preview)
     struct mirror *mirror = preview->mirror;
     const topic_configs *source = NULL;
     const topic_configs *here = NULL;
-    enum copy_result result = mirror_of_source(mirror, describe(&mirror->from, &source));
-    if (result == COPY_OK) result = describe(&mirror->to, &here);
+    enum copy_result result =
+        mirror_of_source(mirror, brokers_describe_broker(&mirror->from, &source));
+    if (result == COPY_OK) result = brokers_describe_broker(&mirror->to, &here);
     if (result != COPY_OK) return result;
     if (source != NULL)
         preview->zookeeper =

@@ -23,6 +23,10 @@ static enum copy_result find_users(struct mirror *mirror)
     enum copy_result result =
         mirror_of_source(mirror, logins_read(&mirror->from, &mirror->arena, &source));
     if (result == COPY_OK) result = logins_read(&mirror->to, &mirror->arena, &local);
+    if (result == COPY_OK)
+        result =
+            logins_find_disabled(&mirror->from, &mirror->to, source.is_hidden ? &local : &source,
+                                 &found->disabled_mechanism);
     if (result != COPY_OK) return result;
     if (source.is_hidden || local.is_hidden) {
         found->unknown |= 1U << DIFFERENCE_USERS;
@@ -228,9 +232,10 @@ static enum copy_result leave_out_login(struct mirror *mirror)
 uint64_t leftovers_hash(const struct mirror *mirror)
 {
     const struct leftovers *found = &mirror->leftovers;
-    const uint32_t counts[] = {found->access.acls.count,   found->access.quotas.count,
-                               found->missing_users.count, found->extra_users.count,
-                               found->topics.count,        found->offsets.count};
+    const uint32_t counts[] = {
+        found->access.acls.count,         found->access.quotas.count, found->missing_users.count,
+        found->extra_users.count,         found->topics.count,        found->offsets.count,
+        found->disabled_mechanism != NULL};
     uint64_t hash = 0;
     for (size_t i = 0; i < ARRAY_SIZE(counts); i++)
         hash = hash * 1021 + counts[i];
@@ -250,7 +255,8 @@ enum copy_result leftovers_find(struct mirror *mirror)
     if (result != COPY_OK) return result;
     uint32_t differences = (uint32_t)(found->access.acls.count + found->access.quotas.count > 0)
                                << DIFFERENCE_EXTRA_ACCESS |
-                           (uint32_t)(found->missing_users.count + found->extra_users.count > 0)
+                           (uint32_t)(found->missing_users.count + found->extra_users.count > 0 ||
+                                      found->disabled_mechanism != NULL)
                                << DIFFERENCE_USERS |
                            (uint32_t)(found->topics.count > 0) << DIFFERENCE_EXTRA_TOPICS |
                            (uint32_t)(found->offsets.count > 0) << DIFFERENCE_EXTRA_GROUPS;

@@ -343,6 +343,11 @@ static void print_users(struct mirror *mirror)
     if (MAX(found->missing_users.count, found->extra_users.count) > NAMED_MAX)
         copy_warn(mirror->job, "in all, %u users are missing here, and %u only exist here",
                   found->missing_users.count, found->extra_users.count);
+    if (found->disabled_mechanism != NULL)
+        copy_warn(
+            mirror->job,
+            "no user can log in here with %s; add it to sasl.enabled.mechanisms of a SASL listener, or run `%s --skip users`",
+            found->disabled_mechanism, remedies_run(mirror));
     if (found->missing_users.count > 0 && zookeeper_mode(&mirror->from.talk))
         copy_hint(mirror->job, "%s", remedies_import_users(mirror));
     if (found->missing_users.count + found->extra_users.count > 0)
