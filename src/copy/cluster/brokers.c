@@ -358,7 +358,8 @@ enum copy_result brokers_alter(struct brokers *brokers,
                                uint32_t count,
                                const backup_pairs *changes)
 {
-    struct incremental_alter_configs_request request = {.resources.count = (int32_t)count};
+    struct incremental_alter_configs_request request = {.resources.count = (int32_t)count,
+                                                        .validate_only = brokers->only_validates};
     struct incremental_alter_configs_request_alter_configs_resource resource = {
         .resource_type = BROKERS_RESOURCE_TOPIC};
     BACKUP_ARRAY(&brokers->talk.arena, request.resources.items, count);

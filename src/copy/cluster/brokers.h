@@ -15,9 +15,11 @@ struct brokers {
     struct copy_job *job;
     int64_t retry_ms;
     bool skips_denied; /* brokers_describe() sets the `problem` of a topic that it may not read. */
-    bool progressed;   /* A step sets this when it has copied records. */
-    struct arena response; /* Of the last brokers_ask(). */
-    char problem[1200];    /* The reason for the last COPY_RETRY. */
+    bool only_validates;          /* brokers_alter() changes nothing. */
+    BACKUP_LIST(uint64_t) warned; /* For foreign_values.h; in the job's arena. */
+    bool progressed;              /* A step sets this when it has copied records. */
+    struct arena response;        /* Of the last brokers_ask(). */
+    char problem[1200];           /* The reason for the last COPY_RETRY. */
     talk_reporter print;
     struct brokers_request *requests; /* Of brokers_send(), until they are received. */
     struct frame_memory frames;

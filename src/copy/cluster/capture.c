@@ -5,6 +5,7 @@
 #include "copy/cluster/capabilities.h"
 #include "copy/cluster/cluster_source.h"
 #include "copy/cluster/default_access.h"
+#include "copy/cluster/foreign_values.h"
 #include "copy/cluster/freshness.h"
 #include "copy/rename.h"
 #include "copy/selection.h"
@@ -205,7 +206,10 @@ enum copy_result capture_all_topics(struct brokers *brokers,
             updated_topic(brokers->job, state, arena, backup_find_topic(&before, in->name), in);
         *BACKUP_ADD(arena, state->topics) = topic;
     }
-    return brokers_describe(brokers, -1, state, take_configs, arena);
+    result = brokers_describe(brokers, -1, state, take_configs, arena);
+    backup_foreach (topic, state->topics)
+        if (brokers->role == BROKERS_SOURCE) foreign_values_translate_topic(brokers, topic);
+    return result;
 }
 
 const struct describe_acls_response *capture_describe_acls(struct brokers *brokers)
@@ -249,6 +253,7 @@ enum copy_result capture_acls(struct brokers *brokers,
                                      resource->pattern_type,
                                      in->operation,
                                      in->permission_type};
+            if (brokers->role == BROKERS_SOURCE) foreign_values_translate_acl(brokers, &acl);
             *BACKUP_ADD(arena, state->acls) = acl;
         }
     if (response->error_code == KAFKA_NONE) return note_group_denials(brokers, state);
@@ -285,6 +290,7 @@ enum copy_result capture_quotas(struct brokers *brokers,
             backup_set(arena, &entity, part->entity_type, part->entity_name);
         backup_foreach (value, entry->values) {
             struct backup_quota quota = {entity, backup_copy(arena, value->key), value->value};
+            if (brokers->role == BROKERS_SOURCE) foreign_values_translate_quota(brokers, &quota);
             *BACKUP_ADD(arena, state->quotas) = quota;
         }
     }

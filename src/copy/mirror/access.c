@@ -6,6 +6,7 @@
 #include "copy/cluster/capabilities.h"
 #include "copy/cluster/capture.h"
 #include "copy/cluster/denied_topics.h"
+#include "copy/cluster/foreign_values.h"
 #include "copy/cluster/protection.h"
 #include "copy/mirror/standby/origins.h"
 #include "copy/restore/restore.h"
@@ -137,11 +138,19 @@ static enum copy_result delete_acls(struct brokers *to,
     return result;
 }
 
+static enum copy_result create_acls(struct mirror *mirror, const struct backup_state *wanted)
+{
+    enum copy_result result = foreign_values_check_acls(&mirror->to, wanted);
+    return result != COPY_OK || mirror->operation == MIRROR_DRY_RUN
+               ? result
+               : restore_create_acls(&mirror->to, wanted);
+}
+
 static enum copy_result create_missing(struct mirror *mirror, struct backup_state *wanted)
 {
     protection_sort(wanted);
     struct backup_state missing = subtract_acls(mirror, wanted, &mirror->local);
-    return restore_create_acls(&mirror->to, &missing);
+    return create_acls(mirror, &missing);
 }
 
 static bool is_copied(const struct mirror *mirror, const struct mirror_topic *topic)
@@ -248,7 +257,7 @@ static enum copy_result protect_new_copies(struct mirror *mirror)
         if (from == DEFAULT_ACCESS_DENY && to == DEFAULT_ACCESS_ALLOW) {
             struct backup_state wanted =
                 protection_for(&mirror->to, &mirror->source, topic->source, here.caller);
-            result = restore_create_acls(&mirror->to, &wanted);
+            result = create_acls(mirror, &wanted);
             continue;
         }
         add_denials(mirror, &denials, topic, &here);
@@ -326,7 +335,7 @@ static enum copy_result protect_uncovered(struct mirror *mirror, const struct ba
             protection_warn_unknown(mirror->job, topic->name);
         }
     }
-    return restore_create_acls(&mirror->to, &wanted);
+    return create_acls(mirror, &wanted);
 }
 
 /* Whether an ACL that the source lacks must stay. Another command, such as a drill, may be about to
@@ -394,7 +403,7 @@ static enum copy_result check_group_denials(struct mirror *mirror, struct backup
     while (missing.acls.count > 0 &&
            missing.acls.items[missing.acls.count - 1].permission == ACL_ALLOW)
         missing.acls.count--;
-    result = restore_create_acls(&mirror->to, &missing);
+    result = create_acls(mirror, &missing);
     return result == COPY_OK ? COPY_FAILED : result;
 }
 
@@ -426,11 +435,12 @@ static enum copy_result copy_acls(struct mirror *mirror)
         (deletes_extra(mirror, "acls") && unwanted.acls.count > 0 && refuses_deletion(mirror)))
         return COPY_FAILED;
     result = protect_uncovered(mirror, &unwanted);
-    if (result == COPY_OK) result = restore_create_acls(&mirror->to, &missing);
+    if (result == COPY_OK) result = create_acls(mirror, &missing);
     while (result == COPY_OK && unwanted.acls.count > 0) {
         uint32_t count = MIN(unwanted.acls.count, FILTERS_PER_REQUEST);
         unwanted.acls.count -= count;
         mirror->has_deleted_acls = true;
+        if (mirror->operation == MIRROR_DRY_RUN) break;
         result = delete_acls(&mirror->to, &unwanted.acls.items[unwanted.acls.count], count);
     }
     if (result != COPY_OK) return result;
@@ -455,10 +465,11 @@ static enum copy_result handle_extra_quotas(struct mirror *mirror)
             continue;
         if (!deletes && origins_of_quota(&origins, quota) != ORIGIN_SOURCE)
             *BACKUP_ADD(&mirror->arena, mirror->leftovers.access.quotas) = *quota;
-        else if (result == COPY_OK && mirror->operation != MIRROR_STATUS)
-            result = deletes && refuses_deletion(mirror)
-                         ? COPY_FAILED
-                         : restore_change_quota(&mirror->to, quota, RESTORE_QUOTA_DELETE);
+        else if (deletes && refuses_deletion(mirror))
+            return COPY_FAILED;
+        else if (result == COPY_OK && mirror->operation != MIRROR_STATUS &&
+                 mirror->operation != MIRROR_DRY_RUN)
+            result = restore_change_quota(&mirror->to, quota, RESTORE_QUOTA_DELETE);
     }
     return result;
 }
@@ -470,14 +481,18 @@ static enum copy_result copy_quotas(struct mirror *mirror)
     enum copy_result result =
         mirror_of_source(mirror, capture_quotas(&mirror->from, &mirror->arena, &mirror->source));
     if (result == COPY_OK) result = capture_quotas(&mirror->to, &mirror->arena, &mirror->local);
+    if (result != COPY_OK) return result;
     const struct restore_quota_index here = restore_index_quotas(&mirror->local, &mirror->arena);
     backup_foreach (quota, mirror->source.quotas) {
         const struct backup_quota *local = restore_find_quota(&here, quota);
-        if (result == COPY_OK && is_selected(mirror->job, quota) &&
-            (local == NULL || local->value != quota->value))
-            result = mirrors_another_cluster(mirror)
-                         ? COPY_FAILED
-                         : restore_change_quota(&mirror->to, quota, RESTORE_QUOTA_SET);
+        if (!is_selected(mirror->job, quota) || (local != NULL && local->value == quota->value))
+            continue;
+        if (mirrors_another_cluster(mirror)) return COPY_FAILED;
+        enum copy_result set = foreign_values_check_quota(&mirror->to, quota);
+        if (set == COPY_OK && mirror->operation != MIRROR_DRY_RUN)
+            set = restore_change_quota(&mirror->to, quota, RESTORE_QUOTA_SET);
+        if (set == COPY_RETRY) return set;
+        result = copier_worse(result, set);
     }
     return result == COPY_OK ? handle_extra_quotas(mirror) : result;
 }
@@ -490,7 +505,8 @@ enum copy_result mirror_copy_access(struct mirror *mirror)
     if (mirror->job->options.delete_extra.count > 0 && mirrors_another_cluster(mirror))
         return COPY_FAILED;
     enum copy_result result = copy_acls(mirror);
-    if (result == COPY_OK) result = copy_quotas(mirror);
+    if (result == COPY_OK || (result == COPY_FAILED && mirror->operation == MIRROR_DRY_RUN))
+        result = copier_worse(result, copy_quotas(mirror));
     if (result == COPY_OK) origins_update(mirror);
     return result;
 }

@@ -181,9 +181,8 @@ bool mirror_is_of_source(const struct mirror *mirror, const struct mirror_topic 
 /* Continues after a topic that fails. What is created gives COPY_RETRY, for a new survey. */
 MUST_USE enum copy_result mirror_create_topics(struct mirror *mirror);
 
-/* Whether this cluster would create the copy of a topic. It changes nothing. */
-MUST_USE enum copy_result mirror_validate_topic(struct mirror *mirror,
-                                                const struct mirror_topic *topic);
+/* Whether this cluster would create or update the copy of a topic. Only for a dry run. */
+MUST_USE enum copy_result mirror_validate_topic(struct mirror *mirror, struct mirror_topic *topic);
 
 /* Makes a new topic MIRROR_HIDDEN if the destination's ACLs hide it from this user. */
 MUST_USE enum copy_result mirror_find_denied(struct mirror *mirror);
@@ -326,7 +325,8 @@ bool mirror_has_whole_cluster(const struct copy_job *job);
 /* Whether the options include "acls", "quotas" or "users". */
 bool mirror_copies_access(const struct copy_job *job, const char *what);
 
-/* After a survey: copies the ACLs and quotas. COPY_OK: new topics may be created. */
+/* After a survey: copies the ACLs and quotas. COPY_OK: new topics may be created. A dry run
+ * only validates the changes. */
 MUST_USE enum copy_result mirror_copy_access(struct mirror *mirror);
 
 /* Only finds the ACLs and quotas that mirror_copy_access() would leave in `leftovers`. */

@@ -335,8 +335,14 @@ static enum copy_result create_topic(struct mirror *mirror, struct mirror_topic 
     return restore_create_topic(&mirror->to, &mirror->arena, &wanted);
 }
 
-enum copy_result mirror_validate_topic(struct mirror *mirror, const struct mirror_topic *topic)
+enum copy_result mirror_validate_topic(struct mirror *mirror, struct mirror_topic *topic)
 {
+    assert(mirror->to.only_validates);
+    if (topic->local != NULL) {
+        backup_set(&mirror->arena, &topic->local->configs, VIEW(RESTORE_CONFIG),
+                   backup_config(topic->source, RESTORE_CONFIG));
+        return update_configs(mirror, topic);
+    }
     struct backup_topic wanted = wanted_topic(mirror, topic);
     return restore_validate_topic(&mirror->to, &mirror->arena, &wanted);
 }
@@ -359,7 +365,7 @@ enum copy_result mirror_create_topics(struct mirror *mirror)
             topic->obstacle = CONDITION_REFUSED;
             topic->state = MIRROR_HIDDEN;
             topic->source->problem =
-                "this cluster has refused to create it; see the error above, or use --exclude-topic";
+                "this cluster has refused to create it; see the error above, and change the topic in the source, or use --exclude-topic";
             continue;
         }
         if (result == COPY_RETRY) return result; /* Each would wait as long. */

@@ -1,8 +1,9 @@
 /* cluster_acl.c - CreateAcls and DeleteAcls. The API table has their permission. */
-#include "core/controller/cluster_internal.h"
+#include "core/controller/cluster_acl.h"
 
 #include "base/decimal.h"
 #include "core/acl/acl_filter.h"
+#include "core/controller/cluster_internal.h"
 #include "core/metadata/image_walk.h"
 #include "core/names.h"
 #include "gen/access_control_entry_record.h"
@@ -73,20 +74,20 @@ static bool acl_range_valid(struct view host, uint32_t slash)
     return !dotted;
 }
 
-static int16_t acl_check_host(const struct cluster *cluster, struct view host, struct view *words)
+/* The size of the host if it is no range. */
+static uint32_t acl_slash(struct view host)
 {
     uint32_t slash = 0;
-    *words = VIEW("the ACL host is empty; use an IP address or *");
-    if (host.null || host.size == 0) return KAFKA_INVALID_REQUEST;
     while (slash < host.size && host.data[slash] != '/')
         slash++;
-    *words = VIEW_NULL;
-    if (slash == host.size) return KAFKA_NONE;
-    *words = VIEW("CIDR hosts in ACLs require metadata.version 4.4-IV1 or later");
-    if (image_metadata_version(cluster->image) < FEATURE_METADATA_CIDR)
-        return KAFKA_UNSUPPORTED_VERSION;
-    *words = VIEW("invalid CIDR host in the ACL; use ADDRESS/BITS");
-    return acl_range_valid(host, slash) ? KAFKA_NONE : KAFKA_INVALID_REQUEST;
+    return slash;
+}
+
+struct view cluster_acl_host_fault(struct view host)
+{
+    if (host.size == 0) return VIEW("the ACL host is empty; use an IP address or *");
+    if (acl_slash(host) == host.size || acl_range_valid(host, acl_slash(host))) return VIEW_NULL;
+    return VIEW("invalid CIDR host in the ACL; use ADDRESS/BITS");
 }
 
 static bool acl_known(int8_t value, int8_t end)
@@ -94,27 +95,40 @@ static bool acl_known(int8_t value, int8_t end)
     return value > ACL_ANY && value < end;
 }
 
+static struct view acl_fault_without_host(const struct create_acls_request_acl_creation *in)
+{
+    struct view type, name;
+    if (in->resource_type == ACL_CLUSTER && !view_equal(in->resource_name, CLUSTER_ON_CLUSTER_NAME))
+        return VIEW("the CLUSTER resource must be named kafka-cluster");
+    if (in->resource_name.size == 0) return VIEW("the ACL resource name must not be empty");
+    if (!acl_known(in->resource_type, ACL_TYPE_END)) return VIEW("invalid ACL resource type");
+    if (in->resource_pattern_type != ACL_LITERAL && in->resource_pattern_type != ACL_PREFIXED)
+        return VIEW("the ACL pattern type must be LITERAL or PREFIXED");
+    if (!acl_known(in->operation, ACL_OPERATION_END)) return VIEW("invalid ACL operation");
+    if (!acl_known(in->permission_type, ACL_PERMISSION_END))
+        return VIEW("the ACL permission type must be ALLOW or DENY");
+    if (!acl_split(in->principal, &type, &name))
+        return VIEW("invalid ACL principal; use TYPE:NAME, such as User:alice");
+    return VIEW_NULL;
+}
+
+struct view cluster_acl_fault(const struct create_acls_request_acl_creation *in)
+{
+    struct view fault = acl_fault_without_host(in);
+    return fault.null ? cluster_acl_host_fault(in->host) : fault;
+}
+
 static int16_t acl_check_new(const struct cluster *cluster,
                              const struct create_acls_request_acl_creation *in,
                              struct view *words)
 {
-    struct view type, name;
-    *words = VIEW_NULL;
-    if (in->resource_type == ACL_CLUSTER && !view_equal(in->resource_name, CLUSTER_ON_CLUSTER_NAME))
-        *words = VIEW("the CLUSTER resource must be named kafka-cluster");
-    else if (in->resource_name.size == 0)
-        *words = VIEW("the ACL resource name must not be empty");
-    else if (!acl_known(in->resource_type, ACL_TYPE_END))
-        *words = VIEW("invalid ACL resource type");
-    else if (in->resource_pattern_type != ACL_LITERAL && in->resource_pattern_type != ACL_PREFIXED)
-        *words = VIEW("the ACL pattern type must be LITERAL or PREFIXED");
-    else if (!acl_known(in->operation, ACL_OPERATION_END))
-        *words = VIEW("invalid ACL operation");
-    else if (!acl_known(in->permission_type, ACL_PERMISSION_END))
-        *words = VIEW("the ACL permission type must be ALLOW or DENY");
-    else if (!acl_split(in->principal, &type, &name))
-        *words = VIEW("invalid ACL principal; use TYPE:NAME, such as User:alice");
-    return words->null ? acl_check_host(cluster, in->host, words) : KAFKA_INVALID_REQUEST;
+    if (acl_fault_without_host(in).null && acl_slash(in->host) < in->host.size &&
+        image_metadata_version(cluster->image) < FEATURE_METADATA_CIDR) {
+        *words = VIEW("CIDR hosts in ACLs require metadata.version 4.4-IV1 or later");
+        return KAFKA_UNSUPPORTED_VERSION;
+    }
+    *words = cluster_acl_fault(in);
+    return words->null ? KAFKA_NONE : KAFKA_INVALID_REQUEST;
 }
 
 /* `added` has the contents of the ACLs that this request has added so far. */

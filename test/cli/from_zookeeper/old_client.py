@@ -1,4 +1,5 @@
 """A client that uses only the request versions of Kafka 2.0, so that it sees an old cluster and its copy in the same way."""
+import contextlib
 import subprocess
 import sys
 from pathlib import Path
@@ -120,6 +121,20 @@ def allow(server, user, operation, topic, pattern=LITERAL):
            "PermissionType": ALLOW}
     accepted(server, "CreateAcls", 1, {"Creations": [acl]})
     until(lambda: tuple(acl.values()) in acls(server), "the ACL")
+
+
+@contextlib.contextmanager
+def acl_with_host(server, topic, host):
+    before = acls(server)
+    acl = {"ResourceType": TOPIC, "ResourceName": topic, "ResourcePatternType": LITERAL, "Principal": "User:odd", "Host": host, "Operation": READ,
+           "PermissionType": ALLOW}
+    accepted(server, "CreateAcls", 1, {"Creations": [acl]})
+    try:
+        until(lambda: acls(server) != before, "the ACL")
+        yield
+    finally:
+        accepted(server, "DeleteAcls", 1, {"Filters": [{**ANY_ACL, "PrincipalFilter": "User:odd"}]})
+        until(lambda: acls(server) == before, "the end of the ACL")
 
 
 class Transaction:

@@ -190,6 +190,29 @@ def test_a_dry_run_fails_if_the_mirror_would(kafka):
         mirror("run", kafka, node, "--dry-run", "--skip", "acls")
 
 
+def test_values_that_only_the_source_accepts_change_nothing_else(kafka, node, topic):
+    client.create(kafka, topic, 1, {"segment.bytes": 100000})
+    with client.acl_with_host(kafka, topic, ""):
+        assert f'topic "{topic}" has segment.bytes=100000, which is copied as 1048576' in mirror("run", kafka, node, "--dry-run")
+        mirror("run", kafka, node, "--once")
+    assert [client.configs(node, name)["segment.bytes"] for name in (topic, "orders")] == [str(2**20), str(2**30)]
+    assert [acl[4] for acl in client.acls(node) if acl[1] == topic] == ["none"]
+
+
+@pytest.mark.parametrize("entity", [("--entity-name", "blocked"), ("--entity-default",)])
+def test_a_quota_of_zero_is_translated_or_named(kafka, node, entity):
+    if is_before(kafka, 2, 6) or not is_before(kafka, 3, 0):  # The quota is not visible, or the tool does not set it.
+        return
+    alter = "--alter", "--entity-type", "clients", *entity
+    kafka.kafka_configs(*alter, "--add-config", "producer_byte_rate=0")
+    try:
+        for mode in ("--dry-run", "--once"):
+            assert "the quota producer_byte_rate=0 of" in mirror("run", kafka, node, mode, status=int(len(entity) == 1))
+        mirror("run", kafka, node, "--once", "--skip", "quotas")
+    finally:
+        kafka.kafka_configs(*alter, "--delete-config", "producer_byte_rate")
+
+
 def test_missing_users_name_the_import(kafka, node):
     output = mirror("run", kafka, node, "--once")
     assert re.findall("user (\\S+) cannot log in", output) == ([] if is_before(kafka, 2, 7) else list(USERS))

@@ -40,5 +40,5 @@ def test_a_reassigned_partition_is_moved(version, tmp_path):
         mirror("promote", kafka, node, "--yes")
         assert client.values(node, "orders") == [b"before", b"after", b"last"]
         assert (client.group_offsets(node), client.acls(node)) == (client.group_offsets(coordinator), client.acls(controller))
-        restore(archive, node, *SINGLE, "--rename", "orders=restored", "--topic-config", "segment.bytes=1048576")
+        restore(archive, node, *SINGLE, "--rename", "orders=restored")
         assert client.values(node, "restored") == client.values(node, "orders")

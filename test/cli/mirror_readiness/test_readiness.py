@@ -93,6 +93,7 @@ def test_a_topic_that_the_mirror_may_not_read_or_describe(standby, tmp_path):
             cluster.create_topic(topic, 1, 1)
             write(node, topic, b"v")
         cluster.grant(acl("carol", "All Cluster"), acl("carol", "Describe Topic unreadable"), acl("carol", "DescribeConfigs Topic unreadable"))
+        assert "unreadable-0" in alone("run", standby, "--dry-run", "--topic", "unreadable", "--skip", "groups", *options, status=1)
         alone("run", standby, "--once", *options, status=1)
         assert 'not ready: topic "unreadable"' in alone("status", standby, status=1)
         cluster.grant(acl("carol", "Read Topic unreadable"))

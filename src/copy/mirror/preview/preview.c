@@ -9,6 +9,7 @@
 #include "copy/cluster/capture.h"
 #include "copy/cluster/hidden_topics.h"
 #include "copy/mirror/preview/preview_parts.h"
+#include "copy/mirror/probe.h"
 #include "copy/mirror/standby/takeover.h"
 #include "copy/restore/restore.h"
 #include "text/view_text.h"
@@ -56,12 +57,11 @@ static enum copy_result add_topics(struct preview *preview)
     backup_foreach (topic, mirror->topics) {
         if (topic->state != MIRROR_NEW && topic->state != MIRROR_FOLLOWING) continue;
         add_configs(preview, topic->source);
-        enum copy_result result =
-            topic->local == NULL ? mirror_validate_topic(mirror, topic) : COPY_OK;
+        enum copy_result result = mirror_validate_topic(mirror, topic);
         if (result == COPY_RETRY) return result;
         if (result == COPY_OK) continue;
-        preview_add(preview, "topic %.*s: this cluster refuses to create it",
-                    VIEW_ARG(topic->name));
+        preview_add(preview, "topic %.*s: this cluster refuses %s", VIEW_ARG(topic->name),
+                    topic->local == NULL ? "to create it" : "its configs");
         preview->has_obstacle = true;
     }
     return mirror_of_source(
@@ -95,6 +95,18 @@ static void add_unread(struct preview *preview, const struct offset_rows *rows)
     }
 }
 
+/* Only a fetch shows that this user may read a topic. Beyond the end of the log, it gets no
+ * records. */
+static void check_reading(struct preview *preview, const struct offset_rows *rows)
+{
+    probe_list probes = {0};
+    backup_foreach (row, *rows)
+        if (row->partition == 0)
+            *BACKUP_ADD(&preview->mirror->arena, probes) = (struct probe){
+                PROBE_WANTED, row->topic, .offset = INT64_MAX, .may_be_deleted = true};
+    preview->has_obstacle |= probe_all(&preview->mirror->from, &probes) == COPY_FAILED;
+}
+
 static enum copy_result add_readers_and_writers(struct preview *preview)
 {
     struct mirror *mirror = preview->mirror;
@@ -114,6 +126,7 @@ static enum copy_result add_readers_and_writers(struct preview *preview)
                 preview,
                 "topic %.*s: partition %d has an open transaction from offset %lld on, which must end before a promotion",
                 VIEW_ARG(row->topic), row->partition, (long long)row->stable);
+    check_reading(preview, &rows);
     if (zookeeper_mode(&mirror->from.talk) && !selection_skips(mirror->job, "groups"))
         add_unread(preview, &rows);
     return COPY_OK;
@@ -140,8 +153,8 @@ static enum copy_result find_all(void *context)
     enum copy_result result = mirror_survey(mirror);
     if (result == COPY_OK) result = takeover_check_mirror(mirror);
     if (result == COPY_OK) result = mirror_find_empty(mirror);
-    if (result == COPY_OK) result = mirror_find_denied(mirror);
     if (result == COPY_OK) result = preview_access(preview);
+    if (result == COPY_OK) result = mirror_find_denied(mirror);
     if (result == COPY_OK) result = preview_broker_configs(preview);
     if (result == COPY_OK) result = add_hidden(preview);
     if (result == COPY_OK) result = mirror_of_source(mirror, add_readers_and_writers(preview));
@@ -153,6 +166,7 @@ int preview_run(struct mirror *mirror)
     struct preview preview = {.mirror = mirror};
     struct copy_job *job = mirror->job;
     mirror->operation = MIRROR_DRY_RUN;
+    mirror->to.only_validates = true;
     if (!brokers_retry(&mirror->to, find_all, &preview)) return JOB_FAILED;
     copy_print(job, "selected in the source: topics %u, groups %u", mirror->source.topics.count,
                mirror->source.groups.count);

@@ -6,5 +6,5 @@
 #include "copy/mirror/mirror.h"
 
 /* Prints the findings. Returns an enum job_result, which is JOB_FAILED if the mirror could not copy
- * a selected topic or the ACLs. */
+ * a selected topic, an ACL or a quota. */
 MUST_USE int preview_run(struct mirror *mirror);

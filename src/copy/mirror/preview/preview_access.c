@@ -2,12 +2,10 @@
 #include "admin/zookeeper_mode.h"
 #include "base/sort.h"
 #include "copy/cluster/capabilities.h"
-#include "copy/cluster/capture.h"
 #include "copy/cluster/default_access.h"
 #include "copy/cluster/logins.h"
 #include "copy/mirror/preview/preview_parts.h"
 #include "copy/mirror/standby/remedies.h"
-#include "copy/restore/restore.h"
 #include "text/view_text.h"
 
 static enum copy_result add_default_access(struct preview *preview)
@@ -31,11 +29,7 @@ static enum copy_result add_acls(struct preview *preview)
         preview_add(preview, "ACLs: not copied with these options");
         return COPY_OK;
     }
-    enum copy_result result =
-        mirror_of_source(mirror, capture_acls(&mirror->from, &mirror->arena, &mirror->source));
-    if (result != COPY_OK || !mirror->source.has_authorizer) return result;
-    result = capture_acls(&mirror->to, &mirror->arena, &mirror->local);
-    if (result != COPY_OK) return result;
+    if (!mirror->source.has_authorizer) return COPY_OK;
     if (!mirror->local.has_authorizer) {
         preview_add(
             preview,
@@ -45,9 +39,7 @@ static enum copy_result add_acls(struct preview *preview)
     }
     preview_add(preview,
                 "ACLs: super.users is not visible, and is not copied; compare it in both clusters");
-    result = restore_check_group_denials(&mirror->to, &mirror->source);
-    preview->has_obstacle |= result == COPY_FAILED;
-    return result == COPY_RETRY ? result : add_default_access(preview);
+    return add_default_access(preview);
 }
 
 static int compare_views(const void *a, const void *b)
@@ -102,14 +94,35 @@ static enum copy_result add_users(struct preview *preview)
     return COPY_OK;
 }
 
+/* In the source, the mirror's user only reads. */
+static enum copy_result add_own_quota(struct preview *preview)
+{
+    struct mirror *mirror = preview->mirror;
+    struct default_access here;
+    enum copy_result result = default_access_read(&mirror->to, &here);
+    struct view user = here.caller;
+    if (!view_skip(&user, "User:") || selection_matches(&mirror->job->options.exclude_user, user))
+        return result;
+    backup_foreach (quota, mirror->source.quotas) {
+        if (!view_is(quota->key, "producer_byte_rate") ||
+            !view_equal(backup_value(&quota->entity, VIEW("user")), user))
+            continue;
+        preview_add(
+            preview,
+            "user %.*s: its producer_byte_rate would throttle the mirror; use --exclude-user",
+            VIEW_ARG(user));
+        preview->has_obstacle |= quota->value <= 1;
+    }
+    return result;
+}
+
 static enum copy_result add_quotas(struct preview *preview)
 {
     struct mirror *mirror = preview->mirror;
     if (!mirror_copies_access(mirror->job, "quotas"))
         preview_add(preview, "quotas: not copied with these options");
     else if (capabilities_lists_quotas(&mirror->from))
-        return mirror_of_source(mirror,
-                                capture_quotas(&mirror->from, &mirror->arena, &mirror->source));
+        return add_own_quota(preview);
     else
         preview_add(
             preview,
@@ -120,7 +133,9 @@ static enum copy_result add_quotas(struct preview *preview)
 
 enum copy_result preview_access(struct preview *preview)
 {
-    enum copy_result result = add_acls(preview);
+    enum copy_result result = mirror_copy_access(preview->mirror);
+    preview->has_obstacle |= result == COPY_FAILED;
+    if (result != COPY_RETRY) result = add_acls(preview);
     if (result == COPY_OK) result = add_users(preview);
     return result == COPY_OK ? add_quotas(preview) : result;
 }

@@ -16,5 +16,5 @@ PRINTF(2, 3) void preview_add(struct preview *preview, const char *format, ...);
 /* Also sets `zookeeper`. */
 MUST_USE enum copy_result preview_broker_configs(struct preview *preview);
 
-/* ACLs, users and quotas. */
+/* ACLs, users and quotas. It takes the mirror's own steps, which only validate. */
 MUST_USE enum copy_result preview_access(struct preview *preview);
