@@ -1,4 +1,5 @@
 """A dry run changes nothing, and passes only if the mirror does."""
+import re
 import sys
 from pathlib import Path
 
@@ -72,3 +73,14 @@ def test_a_quota_that_would_stop_the_mirror(prod, standby):
     assert "use --exclude-user" in mirror("run", prod, standby, "--dry-run", status=1)
     for mode in ("--dry-run", "--once"):
         mirror("run", prod, standby, mode, "--exclude-user", "ANONYMOUS")
+
+
+def test_the_lines_for_the_settings_file_end_the_differences(standby):
+    wanted = {"auto.create.topics.enable": "false", "offsets.retention.minutes": "60", "log.retention.ms": "-1", "num.partitions": "3"}
+    with Node(SETTINGS | wanted | {"default.replication.factor": 3}) as prod:
+        lines = dict(re.findall("^  (.*)=(.*)", mirror("run", prod, standby, "--dry-run"), re.MULTILINE))
+        assert lines == wanted
+        assert standby.stop() == 0
+        standby.settings |= lines
+        standby.start()
+        assert re.findall("broker config (.*?):", mirror("run", prod, standby, "--dry-run")) == ["default.replication.factor"]

@@ -68,22 +68,52 @@ static int64_t retention_ms_of(const topic_configs *configs)
     return -1;
 }
 
+/* Not for a value that Dohle refuses or ignores, nor for those of listeners, which need other
+ * lines.
+ */
+static bool is_worth_setting(const struct mirror *mirror, struct backup_pair config)
+{
+    const struct config_def *def = config_find(CONFIG_BROKER, config.name);
+    const char *reason = NULL;
+    int64_t count = 0;
+    if ((view_is(config.name, "default.replication.factor") ||
+         view_is(config.name, "min.insync.replicas")) &&
+        config_parse_int64(config.value, &count) && count > mirror->to.talk.metadata->brokers.count)
+        return false;
+    return def != NULL && !def->per_listener && config_check(def, config.value) == CONFIG_OK &&
+           config_effect(def, config.name, config.value, &reason) == CONFIG_EFFECT_NORMAL;
+}
+
 static void compare(struct preview *preview, const topic_configs *source, const topic_configs *here)
 {
-    if (retention_ms_of(source) != retention_ms_of(here))
+    struct arena *arena = &preview->mirror->arena;
+    backup_pairs lines = {0};
+    if (retention_ms_of(source) != retention_ms_of(here)) {
         preview_add(
             preview,
             "broker config log.retention.ms: %lld in the source, %lld here; the copies keep their retention, but new topics get this cluster's",
             (long long)retention_ms_of(source), (long long)retention_ms_of(here));
+        backup_set(arena, &lines, VIEW("log.retention.ms"),
+                   view_format(arena, "%lld", (long long)retention_ms_of(source)));
+    }
     for (size_t i = 0; i < ARRAY_SIZE(compared); i++) {
-        struct view wanted = brokers_config(source, view_of_string(compared[i]));
-        struct view found = brokers_config(here, view_of_string(compared[i]));
+        struct view name = view_of_string(compared[i]);
+        struct view wanted = brokers_config(source, name);
+        struct view found = brokers_config(here, name);
         if (wanted.null || view_equal(wanted, found) ||
             !(is_set(source, compared[i]) || is_set(here, compared[i])))
             continue;
         preview_add(preview, "broker config %s: %.*s in the source, %.*s here", compared[i],
                     VIEW_ARG(wanted), VIEW_ARG(found.null ? VIEW("none") : found));
+        if (is_worth_setting(preview->mirror, (struct backup_pair){name, wanted}))
+            backup_set(arena, &lines, name, wanted);
     }
+    if (lines.count > 0)
+        preview_add(
+            preview,
+            "broker configs: for the source's values, put these lines into server.properties of each node, and restart it:");
+    backup_foreach (line, lines)
+        preview_add(preview, "  %.*s=%.*s", VIEW_ARG(line->name), VIEW_ARG(line->value));
 }
 
 enum copy_result preview_broker_configs(struct preview *preview)
