@@ -1,4 +1,4 @@
-"""An operator changes the live cluster between any two of the mirror's commands, and repeats, skips and misaddresses those.
+"""An operator changes the live cluster between any two of the mirror's commands, runs drills, and repeats, skips and misaddresses commands.
 
 The model is only what the operator last did on the live cluster. No command that is not a switch may change what applications see there, and after a
 switch that `status` called ready, they see exactly the model. The one exception is a demoted topic that retains more.
@@ -17,7 +17,7 @@ from dohle import SEED, Node, check_dohle, run_dohle
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule, run_state_machine_as_test
 from outside import Contents, Topic, contents_of
-from secured import AUTHORIZER
+from secured import ANY_ACL, AUTHORIZER
 from support import SMALL, accepted, commit, new_archive, write
 
 SETTINGS = {**SMALL, "dohle.shards": 1, "authorizer.class.name": AUTHORIZER, "super.users": "User:ANONYMOUS", "dohle.ack.durability": "replicated"}
@@ -113,6 +113,10 @@ def retains_more(seen, wanted):
     return Topic(partitions, wanted.ends, wanted.configs | {"retention.ms": retention_ms})
 
 
+def options_of(command):
+    return {"run": ["--once"], "demote": ["--yes", "--set-aside", new_archive()], "promote": ["--yes"], "status": []}[command]
+
+
 class Operator(RuleBasedStateMachine):
     counts = None  # Of what has happened in all sequences.
 
@@ -138,15 +142,34 @@ class Operator(RuleBasedStateMachine):
         source, destination = (self.live.node, self.standby)[::-1 if is_exchanged else 1]
         return self.dohle("mirror", *words, "--from", source.address, "-b", destination.address)
 
+    def paste(self, command):
+        words = [new_archive() if word == "ARCHIVE" else word for word in shlex.split(command)]
+        is_destructive = "demote" in words or words[:2] in (["topic", "delete"], ["group", "delete-offsets"])
+        self.counts["commands from hints"] += 1
+        return self.dohle(*words, *["--yes"] * is_destructive)
+
     def follow_advice(self, done):
         """Runs the first whole command of each line that offers no mere alternative. Returns whether there was one."""
-        commands = [shlex.split(found[1]) for line in done.stderr.splitlines()
-                    if (found := re.search(r"run `dohle ([^`]* -b [^`]*)`", line)) and not re.match(r"hint: (if no|if your|before|to keep|to leave|to save|to copy a) ", line)]
-        for words in commands:
-            is_destructive = "demote" in words or words[:2] in (["topic", "delete"], ["group", "delete-offsets"])
-            self.dohle(*[new_archive() if word == "ARCHIVE" else word for word in words], *["--yes"] * is_destructive)
-            self.counts["commands from hints"] += 1
+        commands = [found[1] for line in done.stderr.splitlines() if (found := re.search(r"run `dohle ([^`]* -b [^`]*)`", line))
+                    and not re.match(r"hint: (if no|if your|before|to keep|to leave|to save|to see|to copy a) ", line)]
+        for command in commands:
+            self.paste(command)
         return bool(commands)
+
+    def follow_first_hint(self, done):
+        """Whatever it says."""
+        if done.returncode != 0 and (found := re.search(r"^hint: .*?`dohle ([^`]* -b [^`]*)`", done.stderr, re.MULTILINE)):
+            self.paste(found[1])
+
+    def demote(self):
+        """If that is refused, the operator chooses the hint for the cluster on which the applications run."""
+        done = self.mirror("demote", "--yes", "--set-aside", new_archive())
+        if found := re.search(f"if your applications (?:really )?run on {self.live.node.address}, run `dohle ([^`]*)`", done.stderr):
+            assert self.paste(found[1]).returncode == 0, "the hint does not end the refusal"
+            self.counts["forced demotions"] += 1
+
+    def is_mirror(self):
+        return not contents_of(self.standby).topics[LASTING].is_writable
 
     def exchange(self):
         self.demoted = set(self.live.model.topics)
@@ -160,8 +183,7 @@ class Operator(RuleBasedStateMachine):
 
     @rule(command=st.sampled_from(["run", "demote", "promote"]), follows_advice=st.booleans())
     def exchange_the_addresses(self, command, follows_advice):
-        options = {"run": ["--once"], "demote": ["--yes", "--set-aside", new_archive()], "promote": ["--yes"]}[command]
-        done = self.mirror(command, *options, is_exchanged=True)
+        done = self.mirror(command, *options_of(command), is_exchanged=True)
         if follows_advice:
             self.follow_advice(done)
             self.follow_advice(self.mirror("status", is_exchanged=True))
@@ -180,7 +202,7 @@ class Operator(RuleBasedStateMachine):
             if (done := self.mirror("status", "--max-lag", 300)).returncode == 0:
                 return
             if not self.follow_advice(done):  # What the manual says.
-                self.mirror("demote", "--yes", "--set-aside", new_archive())
+                self.demote()
         raise AssertionError(f"the advice does not make the standby ready: {done.stdout}{done.stderr}")
 
     @rule(insists=st.booleans(), changes=st.lists(CHANGES, max_size=2))
@@ -200,7 +222,7 @@ class Operator(RuleBasedStateMachine):
     @rule()
     def fail_over(self):
         """It accepts the loss of whatever was not copied."""
-        if contents_of(self.standby).topics[LASTING].is_writable:
+        if not self.is_mirror():
             return
         done = self.dohle("mirror", "promote", "--without-source", "--yes", "-b", self.standby.address)
         assert done.returncode == 0, "an emergency promotion was refused"
@@ -209,6 +231,39 @@ class Operator(RuleBasedStateMachine):
         self.live.model = contents_of(self.live.node)
         assert all(topic.is_writable for topic in self.live.model.topics.values())
         self.counts["failovers"] += 1
+
+    @rule(changes=st.lists(CHANGES, max_size=2))
+    def drill_on_a_copy(self, changes):
+        self.make_ready()
+        here, copy = ("-b", self.standby.address), f"drill.{LASTING}"
+        for resource in (f"topic:{copy}", "group:drill"):
+            check_dohle("acl", "add", "User:tester", "read", resource, *here)
+        assert self.mirror("run", "--once", "--topic", LASTING, "--rename", f"{LASTING}={copy}", "--skip", "groups").returncode == 0
+        check_dohle("mirror", "promote", "--without-source", "--topic", copy, "--yes", *here)
+        write(self.standby, copy, b"a test")
+        self.mirror("run", "--once")
+        assert self.mirror("status", "--max-lag", 300).returncode == 0, "a drill has made the standby unready"
+        self.change(changes)
+        topic_client.delete(self.standby, copy)
+        accepted(self.standby, "DeleteAcls", 3, {"Filters": [{**ANY_ACL, "ResourceNameFilter": name} for name in (copy, "drill")]})
+        self.counts["drills on a copy"] += 1
+
+    @rule(tests=st.booleans(), is_quiet=st.booleans(), command=st.sampled_from(["demote", "run", "status"]))
+    def drill_on_the_real_topics(self, tests, is_quiet, command):
+        """The applications stay where they are. Only their later records can show that an exchanged demotion is a slip."""
+        if not self.is_mirror():
+            return
+        check_dohle("mirror", "promote", "--without-source", "--yes", "-b", self.standby.address)
+        if tests:
+            write(self.standby, LASTING, b"a test")
+        if not is_quiet:
+            self.live.write(LASTING)
+            self.follow_first_hint(self.mirror("demote", *options_of("demote"), is_exchanged=True))
+        self.follow_first_hint(self.mirror(command, *options_of(command)))
+        self.applications_see_the_model()
+        self.demote()
+        self.demoted = set(contents_of(self.standby).topics)
+        self.counts["drills on the real topics"] += 1
 
     @invariant()
     def applications_see_the_model(self):
