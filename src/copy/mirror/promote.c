@@ -209,22 +209,20 @@ static int check_choice(const struct promotion *promotion)
     return copy_fail(mirror->job, "there is no mirror topic to promote; see `%s`", status);
 }
 
-/* A mirror copies group offsets while a topic is missing. Without stored states, only an older
- * checkpoint shows that a topic was recreated or hidden in the source. */
+/* A mirror copies group offsets while a topic is missing, and until it notices that one has
+ * stopped.
+ */
 void promote_warn_about_groups(struct mirror *mirror, const struct readiness *readiness)
 {
-    int64_t earliest_ms = INT64_MAX;
-    int64_t latest_ms = 0;
-    uint32_t stopped_count = readiness->count - mirror->topics.count + readiness->unnamed_count;
+    uint32_t count = readiness->count - mirror->topics.count + readiness->unnamed_count;
     backup_foreach (topic, mirror->topics) {
-        if (topic->stored.condition == CONDITION_SOURCE_DELETED) continue;
-        earliest_ms = MIN(earliest_ms, mirror_synced_ms(topic));
-        latest_ms = MAX(latest_ms, mirror_synced_ms(topic));
-        if (mirror_count_stopped(topic) == 0) continue;
-        stopped_count++;
-        copy_warn(mirror->job, "topic \"%.*s\" has stopped partitions", VIEW_ARG(topic->name));
+        count += mirror_count_stopped(topic) > 0 ||
+                 topic->stored.condition == CONDITION_RECREATED ||
+                 topic->stored.condition == CONDITION_REFUSED;
+        if (mirror_count_stopped(topic) > 0)
+            copy_warn(mirror->job, "topic \"%.*s\" has stopped partitions", VIEW_ARG(topic->name));
     }
-    if (stopped_count == 0 && earliest_ms >= latest_ms) return;
+    if (count == 0) return;
     copy_warn(
         mirror->job,
         "group offsets may be newer than the records of some topics, so an application can skip input whose output is missing");

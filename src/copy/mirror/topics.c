@@ -8,8 +8,6 @@
 #include "copy/mirror/standby/stored_options.h"
 #include "copy/mirror/standby/takeover.h"
 #include "copy/restore/restore.h"
-#include "gen/create_partitions_request.h"
-#include "gen/create_partitions_response.h"
 #include "text/view_text.h"
 
 static enum mirror_state state_of(const struct backup_topic *source,
@@ -244,9 +242,12 @@ enum copy_result mirror_survey(struct mirror *mirror)
                     talk_find_topic(&mirror->to.talk, VIEW("__consumer_offsets")) != NULL;
     if (result == COPY_OK && mirror->topics.count > 0 && may_read)
         result = mirror_read_checkpoints(mirror);
-    if (result == COPY_OK && needs_reverse(mirror))
+    if (result == COPY_OK && needs_reverse(mirror)) {
         result = mirror_of_source(
             mirror, mirror_peek_checkpoints(&mirror->from, &mirror->arena, &mirror->reverse));
+        if (mirror->operation == MIRROR_RUN)
+            result = COPY_OK; /* The records must not wait for it. */
+    }
     if (result != COPY_OK) return result;
     backup_foreach (topic, mirror->topics) {
         if (mirror_lacks_id(topic) && has_lost_partitions(topic)) topic->state = MIRROR_RECREATED;
@@ -269,23 +270,6 @@ static struct backup_topic wanted_topic(struct mirror *mirror, const struct mirr
     int code = restore_configure_topic(mirror->job, &mirror->arena, &wanted);
     assert(code == JOB_OK); /* mirror_prepare_copy() has checked the options. */
     return wanted;
-}
-
-static enum copy_result add_partitions(struct brokers *to, const struct mirror_topic *topic)
-{
-    struct create_partitions_request_create_partitions_topic wanted = {
-        topic->name, (int32_t)(topic->local->partitions.count + topic->missing_partitions),
-        .assignments.count = -1};
-    struct create_partitions_request request = {
-        .topics.items = &wanted, .topics.count = 1, .timeout_ms = to->talk.timeout_ms / 10 * 9};
-    const struct create_partitions_response *response =
-        brokers_ask(to, -1, &wire_create_partitions_request, &request, 3);
-    if (response == NULL || response->results.count != 1) return COPY_RETRY;
-    /* The metadata may not show yet that it has them. */
-    if (response->results.items->error_code == KAFKA_INVALID_PARTITIONS) return COPY_OK;
-    return brokers_check(to, response->results.items->error_code,
-                         response->results.items->error_message, "add partitions to topic \"%.*s\"",
-                         VIEW_ARG(topic->name));
 }
 
 static enum copy_result await_partitions(struct mirror *mirror, const struct mirror_topic *topic)
@@ -537,7 +521,9 @@ static enum copy_result update_topic(struct mirror *mirror, struct mirror_topic 
         result = update_configs(mirror, topic);
     if (result == COPY_FAILED && !mirror_is_run(mirror)) result = COPY_OK; /* It is a difference. */
     if (result == COPY_RETRY || topic->missing_partitions == 0) return result;
-    enum copy_result added = add_partitions(&mirror->to, topic);
+    struct backup_topic grown = *topic->local;
+    grown.partitions.count += topic->missing_partitions;
+    enum copy_result added = restore_add_partitions(&mirror->to, &grown);
     if (added == COPY_FAILED) topic->obstacle = CONDITION_REFUSED;
     return added == COPY_RETRY ? added : result;
 }

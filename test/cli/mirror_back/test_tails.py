@@ -496,7 +496,7 @@ def test_a_mirror_that_still_runs_does_not_replace_the_promotion(prod, faulty):
 def test_a_promotion_outlasts_the_checkpoints(prod):
     with Node({**SETTINGS, "offsets.retention.minutes": 1}) as standby:
         diverge(prod, standby)
-        expiries = re.findall(r'"?expireTimestamp"?[:=] ?(\d+)', dohle("log", "dump", *Path(standby.directory).glob("__consumer_offsets-0/*.log"), "--records"))
+        expiries = re.findall(r'"?expireTimestamp"?[:=] ?(\d+)', dohle("log", "dump", *Path(standby.directory).glob("__consumer_offsets-0/*.log")))
         assert max(map(int, expiries)) > (time.time() + 10 * 365 * 86400) * 1000
 
 

@@ -5,41 +5,26 @@
 #include "copy/cluster/default_access.h"
 #include "copy/cluster/logins.h"
 #include "copy/mirror/preview/preview_parts.h"
+#include "copy/mirror/standby/applications.h"
 #include "copy/mirror/standby/remedies.h"
 #include "text/view_text.h"
 
-static enum copy_result add_default_access(struct preview *preview)
-{
-    struct mirror *mirror = preview->mirror;
-    struct default_access source;
-    struct default_access here;
-    enum copy_result result = mirror_of_source(mirror, default_access_read(&mirror->from, &source));
-    if (result == COPY_OK) result = default_access_read(&mirror->to, &here);
-    if (result == COPY_OK && source.rule != DEFAULT_ACCESS_DENY && here.rule == DEFAULT_ACCESS_DENY)
-        preview_add(
-            preview,
-            "ACLs: the source may allow everyone where no ACL applies, but this cluster does not; compare allow.everyone.if.no.acl.found");
-    return result;
-}
-
-static enum copy_result add_acls(struct preview *preview)
+static void add_acls(struct preview *preview)
 {
     struct mirror *mirror = preview->mirror;
     if (!mirror_copies_access(mirror->job, "acls")) {
         preview_add(preview, "ACLs: not copied with these options");
-        return COPY_OK;
-    }
-    if (!mirror->source.has_authorizer) return COPY_OK;
-    if (!mirror->local.has_authorizer) {
+    } else if (mirror->source.has_authorizer && !mirror->local.has_authorizer) {
         preview_add(
             preview,
             "ACLs: the source has an authorizer, but this cluster has none; set authorizer.class.name here, or use --skip acls");
         preview->has_obstacle |= mirror->source.acls.count > 0;
-        return COPY_OK;
+    } else if (mirror->source.has_authorizer) {
+        preview_add(
+            preview,
+            "ACLs: super.users is not visible, and is not copied; compare it in both clusters");
+        applications_warn_about_access(mirror);
     }
-    preview_add(preview,
-                "ACLs: super.users is not visible, and is not copied; compare it in both clusters");
-    return add_default_access(preview);
 }
 
 static int compare_views(const void *a, const void *b)
@@ -135,7 +120,8 @@ enum copy_result preview_access(struct preview *preview)
 {
     enum copy_result result = mirror_copy_access(preview->mirror);
     preview->has_obstacle |= result == COPY_FAILED;
-    if (result != COPY_RETRY) result = add_acls(preview);
-    if (result == COPY_OK) result = add_users(preview);
+    if (result == COPY_RETRY) return result;
+    add_acls(preview);
+    result = add_users(preview);
     return result == COPY_OK ? add_quotas(preview) : result;
 }
