@@ -55,7 +55,7 @@ static void print_topic(struct out *out, const struct mirror_topic *topic)
                                                    : ": diverged\n");
     for (uint32_t i = 0; i < topic->local->partitions.count; i++) {
         const struct backup_partition *local = &topic->local->partitions.items[i];
-        int64_t first = MAX(local->start, topic->partitions[i].common_end);
+        int64_t first = MAX(local->start, demote_first_diverged(topic, i));
         if (topic->partitions[i].lacks_comparison)
             out_format(out,
                        "  partition %u: a batch cannot be compared, so it counts as diverged\n", i);
@@ -66,7 +66,7 @@ static void print_topic(struct out *out, const struct mirror_topic *topic)
                 i);
         if (i >= topic->source->partitions.count)
             out_format(out, "  partition %u: the source does not have it\n", i);
-        else if (!demote_source_continues(topic, i) && first < local->end)
+        else if (first < local->end)
             out_format(out, "  partition %u: the source may lack offsets %lld to %lld\n", i,
                        (long long)first, (long long)local->end - 1);
     }

@@ -372,16 +372,6 @@ static bool plan(struct comparison *comparison, struct mirror_topic *topic, int3
     return true;
 }
 
-static enum copy_result list_offsets(struct brokers *brokers,
-                                     const struct backup_state *state,
-                                     struct offset_rows *out)
-{
-    *out = brokers_rows(brokers, state);
-    brokers_list_offsets(brokers, out, OFFSETS_START);
-    brokers_list_offsets(brokers, out, OFFSETS_END);
-    return brokers_check_rows(brokers, out);
-}
-
 void mirror_select_followed(struct mirror *mirror)
 {
     mirror->copy.topics.count = 0;
@@ -394,10 +384,11 @@ static enum copy_result compare_all(struct comparison comparison)
 {
     struct mirror *mirror = comparison.mirror;
     /* In the other order, a running mirror would make the local log seem the longer one. */
-    enum copy_result result = list_offsets(&mirror->to, &mirror->copy, &comparison.local_rows);
-    result =
-        copier_worse(result, mirror_of_source(mirror, list_offsets(&mirror->from, &mirror->copy,
-                                                                   &comparison.source_rows)));
+    enum copy_result result =
+        mirror_list_offsets(&mirror->to, &mirror->copy, &comparison.local_rows);
+    result = copier_worse(result,
+                          mirror_of_source(mirror, mirror_list_offsets(&mirror->from, &mirror->copy,
+                                                                       &comparison.source_rows)));
     mirror->listed_ms = copy_now_ms(mirror->job);
     backup_foreach (topic, mirror->topics)
         for (uint32_t i = 0;

@@ -20,7 +20,8 @@
 #include "gen/incremental_alter_configs_request.h"
 #include "gen/incremental_alter_configs_response.h"
 
-bool demote_source_continues(const struct mirror_topic *topic, uint32_t index)
+/* Whether the source has all records of the local partition. */
+static bool source_continues(const struct mirror_topic *topic, uint32_t index)
 {
     if (index >= topic->source->partitions.count) return false;
     const struct backup_partition *source = &topic->source->partitions.items[index];
@@ -33,8 +34,8 @@ bool demote_source_continues(const struct mirror_topic *topic, uint32_t index)
 
 int64_t demote_first_diverged(const struct mirror_topic *topic, uint32_t index)
 {
-    return demote_source_continues(topic, index) ? topic->local->partitions.items[index].end
-                                                 : topic->partitions[index].common_end;
+    return source_continues(topic, index) ? topic->local->partitions.items[index].end
+                                          : topic->partitions[index].common_end;
 }
 
 static void classify(const struct mirror *mirror, struct mirror_topic *topic)
@@ -43,7 +44,7 @@ static void classify(const struct mirror *mirror, struct mirror_topic *topic)
     if (tail_order_parse(backup_config(topic->local, RESTORE_CONFIG), &order))
         topic->state = MIRROR_DEMOTING;
     for (uint32_t i = 0; i < topic->local->partitions.count; i++) {
-        if (!demote_source_continues(topic, i)) topic->state = MIRROR_DEMOTING;
+        if (!source_continues(topic, i)) topic->state = MIRROR_DEMOTING;
         topic->partitions[i].checked_end = demote_first_diverged(topic, i);
     }
     backup_foreach (partition, topic->source->partitions) {

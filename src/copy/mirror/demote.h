@@ -8,10 +8,7 @@
  * neither cluster. Returns an enum job_result. */
 MUST_USE int demote_plan(struct mirror *mirror);
 
-/* After the plan: whether the source has all records of the local partition. */
-bool demote_source_continues(const struct mirror_topic *topic, uint32_t index);
-
-/* The offset from which the source may lack the local records. */
+/* After the plan: the offset from which the source may lack the local records. */
 int64_t demote_first_diverged(const struct mirror_topic *topic, uint32_t index);
 
 /* After the plan: fails if it would remove records that need --force. Returns an enum job_result.

@@ -10,9 +10,7 @@
 #include "copy/selection.h"
 #include "core/restore.h"
 
-#define MIRROR_PROMOTING_ID RESTORE_PROMOTING_ID
-#define MIRROR_DEMOTING_ID  RESTORE_DEMOTING_ID
-#define MIRROR_NAMES_BYTES  3700U /* For the names of missing topics in a report. */
+#define MIRROR_NAMES_BYTES 3700U /* For the names of missing topics in a report. */
 
 enum mirror_state {
     MIRROR_FOLLOWING,
@@ -162,6 +160,11 @@ MUST_USE int mirror_prepare_copy(struct mirror *mirror);
 
 /* The range of leader epochs (base/copy_ranges.h) that the topic has in the loaded metadata. */
 int32_t mirror_range_of(const struct brokers *brokers, struct view topic);
+
+/* A row with `start` and `end` for each partition, also after a failure. */
+MUST_USE enum copy_result mirror_list_offsets(struct brokers *brokers,
+                                              const struct backup_state *state,
+                                              struct offset_rows *out);
 
 /* Returns the result of a request to the source, and passes its reason on to `to`. */
 MUST_USE enum copy_result mirror_of_source(struct mirror *mirror, enum copy_result result);

@@ -39,11 +39,9 @@ bool own_state_keeps_groups(const struct backup_topic *topic)
 /* An unrelated topic, such as one that a client has created by mistake, has nothing to keep. */
 static bool is_related(const struct mirror *mirror, const struct mirror_topic *topic)
 {
-    const partition_metadata *local = talk_find_partition(&mirror->to.talk, topic->name, 0);
     for (uint32_t i = 0; i < topic->source->partitions.count; i++)
         if (topic->partitions[i].common_end > 0) return true;
-    return local != NULL &&
-           copy_range_of(topic->source->source_epoch) > copy_range_of(local->leader_epoch);
+    return copy_range_of(topic->source->source_epoch) > mirror_range_of(&mirror->to, topic->name);
 }
 
 static bool has_older_records(const struct mirror_topic *topic)

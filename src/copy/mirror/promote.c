@@ -292,7 +292,7 @@ static enum copy_result fence(void *context)
     struct promotion *promotion = context;
     struct mirror *mirror = promotion->mirror;
     enum copy_result result =
-        brokers_set_restore_id(&mirror->to, &promotion->chosen, VIEW(MIRROR_PROMOTING_ID));
+        brokers_set_restore_id(&mirror->to, &promotion->chosen, VIEW(RESTORE_PROMOTING_ID));
     if (result != COPY_OK) return result;
     int64_t now_ms = copy_now_ms(mirror->job);
     if (promotion->fenced_ms == 0) promotion->fenced_ms = now_ms;
@@ -308,7 +308,7 @@ static enum copy_result fence(void *context)
                   kafka_error_name(error));
     backup_foreach (topic, promotion->chosen.topics)
         backup_set(&mirror->arena, &topic->configs, VIEW(RESTORE_CONFIG),
-                   VIEW(MIRROR_PROMOTING_ID));
+                   VIEW(RESTORE_PROMOTING_ID));
     return COPY_OK;
 }
 

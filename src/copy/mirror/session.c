@@ -59,6 +59,16 @@ int32_t mirror_range_of(const struct brokers *brokers, struct view topic)
     return metadata == NULL ? 0 : copy_range_of(metadata->leader_epoch);
 }
 
+enum copy_result mirror_list_offsets(struct brokers *brokers,
+                                     const struct backup_state *state,
+                                     struct offset_rows *out)
+{
+    *out = brokers_rows(brokers, state);
+    brokers_list_offsets(brokers, out, OFFSETS_START);
+    brokers_list_offsets(brokers, out, OFFSETS_END);
+    return brokers_check_rows(brokers, out);
+}
+
 enum copy_result mirror_of_source(struct mirror *mirror, enum copy_result result)
 {
     return result == COPY_RETRY

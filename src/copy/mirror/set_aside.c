@@ -59,7 +59,7 @@ static enum copy_result copy_to_archive(void *context)
     if (!capture_has_same_ids(&mirror->to, &aside->saved))
         return brokers_later(&mirror->to, "a diverged topic has been deleted");
     enum copy_result result =
-        brokers_set_restore_id(&mirror->to, &aside->saved, VIEW(MIRROR_DEMOTING_ID));
+        brokers_set_restore_id(&mirror->to, &aside->saved, VIEW(RESTORE_DEMOTING_ID));
     if (result == COPY_OK)
         result = capture_group_offsets(&mirror->to, &mirror->arena, &aside->saved);
     if (result == COPY_OK) result = cluster_source_copy(&from);
@@ -195,19 +195,18 @@ static enum copy_result check_unchanged(struct brokers *to,
                                         const topic_metadata *metadata)
 {
     struct backup_state one = {.topics.items = saved, .topics.count = 1};
-    struct offset_rows rows = brokers_rows(to, &one);
+    struct offset_rows rows;
     struct view id = VIEW_NULL;
     backup_foreach (partition, metadata->partitions)
         if (partition->isr_nodes.count < partition->replica_nodes.count)
             return brokers_later(
                 to, "a replica of topic \"%.*s\" is not in sync; see `dohle cluster health`",
                 VIEW_ARG(saved->name));
-    brokers_list_offsets(to, &rows, OFFSETS_END);
-    enum copy_result result = brokers_check_rows(to, &rows);
+    enum copy_result result = mirror_list_offsets(to, &one, &rows);
     if (result == COPY_OK) result = brokers_read_restore_id(to, saved, &id);
     if (result != COPY_OK) return result;
     bool unchanged =
-        view_is(id, MIRROR_DEMOTING_ID) && (uint32_t)metadata->partitions.count == rows.count;
+        view_is(id, RESTORE_DEMOTING_ID) && (uint32_t)metadata->partitions.count == rows.count;
     backup_foreach (row, rows)
         unchanged = unchanged && row->end == saved->partitions.items[row->partition].end;
     return unchanged ? COPY_OK

@@ -17,7 +17,7 @@ static enum mirror_state state_of(const struct backup_topic *source,
     struct view id = backup_config(local, RESTORE_CONFIG);
     struct view rest = id;
     if (!view_skip(&rest, RESTORE_MIRROR_PREFIX)) return MIRROR_CONFLICT;
-    if (view_is(id, MIRROR_PROMOTING_ID)) return MIRROR_PROMOTING;
+    if (view_is(id, RESTORE_PROMOTING_ID)) return MIRROR_PROMOTING;
     if (view_is(view_until(&rest, '/'), "demoting")) return MIRROR_DEMOTING;
     if (source == NULL) return MIRROR_NO_SOURCE;
     if (!view_equal(id, backup_config(source, RESTORE_CONFIG))) return MIRROR_RECREATED;
@@ -286,11 +286,9 @@ static enum copy_result adopt(struct mirror *mirror, struct mirror_topic *topic)
 {
     struct view id = backup_config(topic->source, RESTORE_CONFIG);
     struct backup_state one = {.topics.items = topic->local, .topics.count = 1};
-    enum copy_result result = brokers_set_restore_id(&mirror->to, &one, VIEW(MIRROR_DEMOTING_ID));
-    if (result != COPY_OK) return result;
-    struct offset_rows rows = brokers_rows(&mirror->to, &one);
-    brokers_list_offsets(&mirror->to, &rows, OFFSETS_END);
-    result = brokers_check_rows(&mirror->to, &rows);
+    struct offset_rows rows = {0};
+    enum copy_result result = brokers_set_restore_id(&mirror->to, &one, VIEW(RESTORE_DEMOTING_ID));
+    if (result == COPY_OK) result = mirror_list_offsets(&mirror->to, &one, &rows);
     if (result != COPY_OK) return result;
     backup_foreach (row, rows) {
         if (row->end == 0) continue;

@@ -5,19 +5,13 @@
 #include "gen/offset_for_leader_epoch_request.h"
 #include "gen/offset_for_leader_epoch_response.h"
 
-static int32_t local_epoch(const struct mirror *mirror, struct view topic, int32_t index)
-{
-    const partition_metadata *metadata = talk_find_partition(&mirror->to.talk, topic, index);
-    return metadata == NULL ? -1 : metadata->leader_epoch;
-}
-
 /* If release 0.4.0 has promoted it, only the checkpoints show that. */
 bool mirror_was_promoted(const struct mirror *mirror, const struct backup_topic *local)
 {
     struct topic_checkpoints stored =
         mirror_checkpoints_of(&mirror->checkpoints, local->name, local->id);
     return backup_config(local, RESTORE_CONFIG).size == 0 &&
-           (copy_range_of(local_epoch(mirror, local->name, 0)) > 0 ||
+           (mirror_range_of(&mirror->to, local->name) > 0 ||
             (stored.partition_count > 0 && stored.partitions->has_epochs));
 }
 
@@ -79,7 +73,9 @@ static bool ask_copied_end(void *context, uint32_t index, struct talk_call *call
     const struct copied_ends *ends = context;
     const struct offset_row *row = &ends->local.items[index];
     const struct backup_topic *local = backup_find_topic(&ends->mirror->local, row->topic);
-    int32_t epoch = local_epoch(ends->mirror, row->topic, row->partition);
+    const partition_metadata *metadata =
+        talk_find_partition(&ends->mirror->to.talk, row->topic, row->partition);
+    int32_t epoch = metadata == NULL ? -1 : metadata->leader_epoch;
     if (backup_config(local, RESTORE_CONFIG).size == 0)
         epoch = copy_range_of(epoch) * COPY_RANGE_EPOCHS - 1;
     if (epoch < 0) return false;
@@ -141,12 +137,9 @@ enum copy_result mirror_find_complete(struct mirror *mirror)
             *BACKUP_ADD(&mirror->arena, closed.topics) = *topic->source;
     }
     if (closed.topics.count == 0) return COPY_OK;
-    struct copied_ends ends = {mirror, brokers_rows(&mirror->from, &closed),
-                               brokers_rows(&mirror->to, &closed)};
-    brokers_list_offsets(&mirror->from, &ends.source, OFFSETS_START);
-    brokers_list_offsets(&mirror->from, &ends.source, OFFSETS_END);
+    struct copied_ends ends = {mirror, .local = brokers_rows(&mirror->to, &closed)};
     enum copy_result result =
-        mirror_of_source(mirror, brokers_check_rows(&mirror->from, &ends.source));
+        mirror_of_source(mirror, mirror_list_offsets(&mirror->from, &closed, &ends.source));
     if (result == COPY_OK)
         result = pipeline_run(&mirror->to, (struct pipeline){ends.local.count, ask_copied_end,
                                                              take_copied_end, &ends});

@@ -253,13 +253,14 @@ enum copy_result leftovers_find(struct mirror *mirror)
     if (result == COPY_OK) result = leave_out_login(mirror);
     if (result == COPY_OK) result = find_groups(mirror);
     if (result != COPY_OK) return result;
-    uint32_t differences = (uint32_t)(found->access.acls.count + found->access.quotas.count > 0)
-                               << DIFFERENCE_EXTRA_ACCESS |
-                           (uint32_t)(found->missing_users.count + found->extra_users.count > 0 ||
-                                      found->disabled_mechanism != NULL)
-                               << DIFFERENCE_USERS |
-                           (uint32_t)(found->topics.count > 0) << DIFFERENCE_EXTRA_TOPICS |
-                           (uint32_t)(found->offsets.count > 0) << DIFFERENCE_EXTRA_GROUPS;
+    uint32_t differences = 0;
+    if (found->access.acls.count + found->access.quotas.count > 0)
+        differences |= 1U << DIFFERENCE_EXTRA_ACCESS;
+    if (found->missing_users.count + found->extra_users.count > 0 ||
+        found->disabled_mechanism != NULL)
+        differences |= 1U << DIFFERENCE_USERS;
+    if (found->topics.count > 0) differences |= 1U << DIFFERENCE_EXTRA_TOPICS;
+    if (found->offsets.count > 0) differences |= 1U << DIFFERENCE_EXTRA_GROUPS;
     /* The mirror's own user may have seen what this command's cannot. */
     uint32_t replaced = LEFTOVER_DIFFERENCES & ~(mirror_is_run(mirror) ? 0 : found->unknown);
     backup_foreach (topic, mirror->topics)

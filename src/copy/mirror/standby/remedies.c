@@ -1,9 +1,6 @@
 /* remedies.c - see remedies.h. */
 #include "copy/mirror/standby/remedies.h"
 
-#include <stdarg.h>
-#include <stdio.h>
-
 #include "admin/zookeeper_mode.h"
 #include "copy/cluster/capabilities.h"
 #include "copy/mirror/standby/stored_options.h"
@@ -12,17 +9,9 @@
 #include "text/shell.h"
 #include "text/view_text.h"
 
-#define NAMED_MAX   10U /* Of each kind. */
-#define WORDS_BYTES 1000
+#define NAMED_MAX 10U /* Of each kind. */
 
 /* ---- commands -------------------------------------------------------------------------------- */
-
-PRINTF(2, 0) static const char *words_of(struct mirror *mirror, const char *format, va_list list)
-{
-    char *words = backup_get(&mirror->arena, WORDS_BYTES);
-    (void)vsnprintf(words, WORDS_BYTES, format, list);
-    return words;
-}
 
 /* As one word of a shell. */
 static const char *quoted(struct mirror *mirror, struct view text)
@@ -70,54 +59,18 @@ static struct cluster_options source_cluster(struct mirror *mirror)
                                     backup_value(&pairs, VIEW("from-config"))};
 }
 
-static const char *command(struct mirror *mirror, const char *words, struct cluster_options to)
+const char *remedies_command(struct mirror *mirror, enum remedy_target target, struct view words)
 {
-    return view_string(view_format(&mirror->arena, "dohle %s%s%s", words,
+    bool is_local = target == REMEDY_HERE || target == REMEDY_FORWARD;
+    struct cluster_options to = is_local ? local_cluster(mirror) : source_cluster(mirror);
+    struct cluster_options from = is_local ? source_cluster(mirror) : local_cluster(mirror);
+    if (target == REMEDY_FORWARD || target == REMEDY_BACKWARD)
+        words = view_format(&mirror->arena, "mirror %.*s%s%s", VIEW_ARG(words),
+                            option(mirror, "--from", from.address),
+                            option(mirror, "--from-config", from.config));
+    return view_string(view_format(&mirror->arena, "dohle %.*s%s%s", VIEW_ARG(words),
                                    option(mirror, "-b", to.address),
                                    option(mirror, "-F", to.config)));
-}
-
-const char *remedies_here(struct mirror *mirror, const char *format, ...)
-{
-    va_list list;
-    va_start(list, format);
-    const char *words = words_of(mirror, format, list);
-    va_end(list);
-    return command(mirror, words, local_cluster(mirror));
-}
-
-const char *remedies_in_source(struct mirror *mirror, const char *format, ...)
-{
-    va_list list;
-    va_start(list, format);
-    const char *words = words_of(mirror, format, list);
-    va_end(list);
-    return command(mirror, words, source_cluster(mirror));
-}
-
-static const char *mirror_command(struct mirror *mirror,
-                                  enum remedy_direction direction,
-                                  const char *words)
-{
-    bool is_forward = direction == REMEDY_FORWARD;
-    struct cluster_options from = is_forward ? source_cluster(mirror) : local_cluster(mirror);
-    struct view all =
-        view_format(&mirror->arena, "mirror %s%s%s", words, option(mirror, "--from", from.address),
-                    option(mirror, "--from-config", from.config));
-    return command(mirror, view_string(all),
-                   is_forward ? local_cluster(mirror) : source_cluster(mirror));
-}
-
-const char *remedies_mirror(struct mirror *mirror,
-                            enum remedy_direction direction,
-                            const char *format,
-                            ...)
-{
-    va_list list;
-    va_start(list, format);
-    const char *words = words_of(mirror, format, list);
-    va_end(list);
-    return mirror_command(mirror, direction, words);
 }
 
 static struct view add_options(struct mirror *mirror,
@@ -131,9 +84,7 @@ static struct view add_options(struct mirror *mirror,
     return words;
 }
 
-const char *remedies_demote(struct mirror *mirror,
-                            enum remedy_direction direction,
-                            const char *flags)
+const char *remedies_demote(struct mirror *mirror, enum remedy_target direction, const char *flags)
 {
     const struct copy_options *options = &mirror->job->options;
     struct view words = view_format(&mirror->arena, "demote %s", flags);
@@ -147,7 +98,7 @@ const char *remedies_demote(struct mirror *mirror,
             words = view_format(&mirror->arena, "%.*s%s", VIEW_ARG(words),
                                 option(mirror, "--topic", topic->name));
     }
-    return mirror_command(mirror, direction, view_string(words));
+    return remedies_command(mirror, direction, words);
 }
 
 /* The first hint changes nothing, because the wrong one of the others demotes production. */
@@ -172,7 +123,7 @@ const char *remedies_run(struct mirror *mirror)
             !view_is(pair->name, "from") && !view_is(pair->name, "from-config"))
             words = view_format(&mirror->arena, "%.*s --%.*s %s", VIEW_ARG(words),
                                 VIEW_ARG(pair->name), quoted(mirror, pair->value));
-    return mirror_command(mirror, REMEDY_FORWARD, view_string(words));
+    return remedies_command(mirror, REMEDY_FORWARD, words);
 }
 
 /* ---- topics ---------------------------------------------------------------------------------- */

@@ -5,23 +5,23 @@
 
 #include "copy/mirror/mirror.h"
 
-enum remedy_direction { REMEDY_FORWARD, REMEDY_BACKWARD /* The two clusters are exchanged. */ };
+enum remedy_target {
+    REMEDY_HERE,      /* dohle WORDS -b LOCAL */
+    REMEDY_IN_SOURCE, /* dohle WORDS -b SOURCE */
+    REMEDY_FORWARD,   /* dohle mirror WORDS --from SOURCE -b LOCAL */
+    REMEDY_BACKWARD,  /* dohle mirror WORDS --from LOCAL -b SOURCE */
+};
 
-/* "dohle WORDS -b LOCAL", and the same for the source. */
-PRINTF(2, 3) const char *remedies_here(struct mirror *mirror, const char *format, ...);
-PRINTF(2, 3) const char *remedies_in_source(struct mirror *mirror, const char *format, ...);
+const char *remedies_command(struct mirror *mirror, enum remedy_target target, struct view words);
 
-/* "dohle mirror WORDS --from SOURCE -b LOCAL". */
-PRINTF(3, 4)
-const char *remedies_mirror(struct mirror *mirror,
-                            enum remedy_direction direction,
-                            const char *format,
-                            ...);
+/* These take the words as a format. */
+#define remedies_mirror(mirror, target, ...)                                                       \
+    remedies_command(mirror, target, view_format(&(mirror)->arena, __VA_ARGS__))
+#define remedies_here(mirror, ...)      remedies_mirror(mirror, REMEDY_HERE, __VA_ARGS__)
+#define remedies_in_source(mirror, ...) remedies_mirror(mirror, REMEDY_IN_SOURCE, __VA_ARGS__)
 
 /* `dohle mirror demote FLAGS` for the topics that this command has selected, and no others. */
-const char *remedies_demote(struct mirror *mirror,
-                            enum remedy_direction direction,
-                            const char *flags);
+const char *remedies_demote(struct mirror *mirror, enum remedy_target direction, const char *flags);
 
 /* Prints that command for each direction, and favours neither. */
 void remedies_print_directions(struct mirror *mirror, const char *flags);

@@ -5,8 +5,9 @@
 #include "core/config.h"
 #include "text/view_text.h"
 
-#define WORD_BYTES_MAX 20000U /* The other fields of a checkpoint take the rest of 32,767 bytes.   \
-                               */
+#define WORD_BYTES_MAX                                                                             \
+    20000U /* The other fields of a checkpoint take the rest of 32,767 bytes.                      \
+            */
 
 static const struct kind {
     const char *name;
@@ -132,13 +133,6 @@ static int32_t range_of(const topic_metadata *topic)
     return topic->partitions.count <= 0 ? 0 : copy_range_of(topic->partitions.items->leader_epoch);
 }
 
-static bool has_copies(const struct talk *talk)
-{
-    backup_foreach (topic, talk->metadata->topics)
-        if (!copy_range_is_writable(range_of(topic))) return true;
-    return false;
-}
-
 /* The reports of promoted topics are outdated. A survey reports what cannot be read. */
 static enum copy_result read_own(void *context)
 {
@@ -149,8 +143,11 @@ static enum copy_result read_own(void *context)
     BACKUP_LIST(struct view) unreported = {0};
     int64_t last_id = 0;
     bool is_known = true;
+    bool has_copies = false;
     reading->options = (backup_pairs){0};
-    if (!has_copies(talk)) return COPY_OK;
+    backup_foreach (topic, talk->metadata->topics)
+        has_copies |= !copy_range_is_writable(range_of(topic));
+    if (!has_copies) return COPY_OK;
     enum copy_result result = mirror_renew_source(mirror);
     if (result == COPY_OK) result = mirror_peek_checkpoints(&mirror->to, &mirror->arena, &stored);
     if (result != COPY_OK) return result;

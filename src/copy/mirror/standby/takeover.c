@@ -55,23 +55,23 @@ bool takeover_is_mirrored_by_source(const struct mirror *mirror)
 
 /* ---- demotions ------------------------------------------------------------------------------- */
 
-static struct offset_rows list_ends(struct mirror *mirror, struct brokers *cluster)
+static enum copy_result list_ends(struct mirror *mirror,
+                                  struct brokers *cluster,
+                                  struct offset_rows *out)
 {
     struct backup_state state = {0};
     backup_foreach (topic, mirror->topics)
         *BACKUP_ADD(&mirror->arena, state.topics) =
             cluster == &mirror->to ? *topic->local : *topic->source;
-    struct offset_rows rows = brokers_rows(cluster, &state);
-    brokers_list_offsets(cluster, &rows, OFFSETS_START);
-    brokers_list_offsets(cluster, &rows, OFFSETS_END);
-    return rows;
+    return mirror_list_offsets(cluster, &state, out);
 }
 
 /* The offsets that one cluster has beyond the last checkpoints of the promoted copies. */
 static long long growth_of(struct mirror *mirror, struct brokers *cluster, struct takeover takeover)
 {
-    struct offset_rows rows = list_ends(mirror, cluster);
+    struct offset_rows rows;
     int64_t count = 0;
+    (void)list_ends(mirror, cluster, &rows);
     backup_foreach (topic, mirror->topics) {
         struct view name = cluster == &mirror->to ? topic->name : topic->source->name;
         struct topic_checkpoints stored =
@@ -187,8 +187,8 @@ enum copy_result takeover_check_records(void *context)
 {
     struct mirror *mirror = context;
     if (mirror->job->options.force) return COPY_OK;
-    struct offset_rows rows = list_ends(mirror, &mirror->to);
-    enum copy_result result = brokers_check_rows(&mirror->to, &rows);
+    struct offset_rows rows;
+    enum copy_result result = list_ends(mirror, &mirror->to, &rows);
     backup_foreach (topic, mirror->topics)
         for (uint32_t i = 0; i < topic->local->partitions.count && result == COPY_OK; i++)
             if (topic->removal != REMOVAL_ORDERED)
