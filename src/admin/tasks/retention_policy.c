@@ -8,7 +8,7 @@
 struct view retention_policy_name(enum retention_key key)
 {
     static const char *const names[RETENTION_KEYS] = {"cleanup.policy", "retention.ms",
-                                                      "retention.bytes", "remote.storage.enable",
+                                                      "retention.bytes", "min.compaction.lag.ms", "remote.storage.enable",
                                                       "remote.log.delete.on.disable"};
     return view_of_string(names[key]);
 }
@@ -30,7 +30,7 @@ int64_t retention_policy_parse(enum retention_key key, struct view text)
     bool flag = false;
     if (text.null) return RETENTION_UNKNOWN;
     if (key == RETENTION_CLEANUP) return parse_cleanup(text);
-    if (key == RETENTION_MS || key == RETENTION_BYTES)
+    if (key == RETENTION_MS || key == RETENTION_BYTES || key == RETENTION_LAG)
         return config_parse_int64(text, &number) ? MAX(number, RETENTION_UNLIMITED)
                                                  : RETENTION_UNKNOWN;
     return config_parse_bool(text, &flag) ? flag : RETENTION_UNKNOWN;
@@ -85,6 +85,11 @@ bool retention_policy_add_cut(const struct retention_policy *before,
         has_lower_limit = true;
         if (is_lower(new_limit, *lowest)) *lowest = new_limit;
     }
+    int64_t lag_ms = after->of[RETENTION_LAG];
+    if (does(after, RETENTION_COMPACTS) && is_lower(lag_ms, before->of[RETENTION_LAG])) {
+        has_lower_limit = true;
+        if (is_lower(lag_ms, cut->ms)) cut->ms = lag_ms;
+    }
     cut->may_take_any |= may_take_any;
     cut->drops_remote |= drops_remote;
     return has_lower_limit || may_take_any || drops_remote;
@@ -105,6 +110,7 @@ struct view retention_policy_words(enum retention_key key, int64_t value, struct
     if (value == RETENTION_UNLIMITED) return VIEW("unlimited");
     switch (key) {
     case RETENTION_CLEANUP: return view_of_string(cleanups[value]);
+    case RETENTION_LAG:
     case RETENTION_MS: return config_input_duration_words(value, arena);
     case RETENTION_BYTES: return view_format(arena, "%s", client_bytes_text((uint64_t)value, size));
     default: return view_of_string(value == 1 ? "true" : "false");

@@ -11,6 +11,7 @@ enum retention_key {
     RETENTION_CLEANUP, /* Bits of enum retention_cleanup. */
     RETENTION_MS,
     RETENTION_BYTES,
+    RETENTION_LAG,           /* min.compaction.lag.ms */
     RETENTION_REMOTE,        /* remote.storage.enable, as 0 or 1. */
     RETENTION_REMOTE_DELETE, /* remote.log.delete.on.disable, likewise. */
     RETENTION_KEYS

@@ -30,6 +30,8 @@ CHANGES = {
     "to-both": Change(COMPACT, "cleanup.policy", "delete,compact", "from compact to compact,delete", "up to 2 of 8"),
     "policy-removed": Change(COMPACT, "cleanup.policy", None, "from compact to delete", "up to 2 of 8"),
     "to-compact": Change({}, "cleanup.policy", "compact", "from delete to compact", "up to 8 of 8"),
+    "shorter-lag": Change(COMPACT | {"min.compaction.lag.ms": 50 * DAY_MS}, "min.compaction.lag.ms", "7d", "from 50 days to 7 days", "up to 6 of 8"),
+    "lag-not-in-force": Change({"min.compaction.lag.ms": 50 * DAY_MS}, "min.compaction.lag.ms", "7d", "from 50 days to 7 days"),
     "longer": Change({}, "retention.ms", "31d", "from 30 days to 31 days"),
     "unlimited": Change({}, "retention.ms", -1, "from 30 days to unlimited"),
     "still-enough": Change({"retention.ms": -1}, "retention.ms", "50d", "from unlimited to 50 days"),
