@@ -85,7 +85,9 @@ static bool has_moved_topics(const struct mirror *mirror)
 {
     backup_foreach (topic, mirror->to.talk.metadata->topics)
         if (was_copy(mirror, topic->name) &&
-            (mirror->topics.count == 0 || talk_find_topic(&mirror->from.talk, topic->name) != NULL))
+            (mirror->topics.count == 0 ||
+             talk_find_topic(&mirror->from.talk, topic->name) != NULL ||
+             selection_matches(&mirror->job->options.exclude_topic, topic->name)))
             return true;
     return false;
 }

@@ -84,10 +84,13 @@ def test_an_acl_from_before_a_demotion_stays_a_difference(prod, standby):
         assert "acl remove" in mirror("status", standby, prod, status=1)
 
 
-def test_applications_that_have_moved_keep_their_acls(prod, standby):
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_applications_that_have_moved_keep_their_acls(prod, standby, is_deleted):
     grant(prod, acl("moved", "Read Group g"), acl("moved", "Read Topic ord", prefixed=True), acl("bob", "Read Topic audit"))
     mirror("run", prod, standby, "--once")
     mirror("promote", prod, standby, "--yes", "--topic", "orders")
+    if is_deleted:
+        delete(prod, "orders")
     revoke(prod)
     mirror("run", prod, standby, "--once", "--exclude-topic", "orders")
     assert values_of(accepted(standby, "DescribeAcls", 3, ANY_ACL), "Principal") == ["User:moved"] * 2
