@@ -507,9 +507,11 @@ enum copy_result mirror_copy_access(struct mirror *mirror)
     if (mirror->job->options.delete_extra.count > 0 && mirrors_another_cluster(mirror))
         return COPY_FAILED;
     enum copy_result result = copy_acls(mirror);
-    if (result == COPY_OK || (result == COPY_FAILED && mirror->operation == MIRROR_DRY_RUN))
+    bool has_acls = result == COPY_OK;
+    if (has_acls || (result == COPY_FAILED && mirror->operation == MIRROR_DRY_RUN))
         result = copier_worse(result, copy_quotas(mirror));
-    if (result == COPY_OK) origins_update(mirror);
+    /* An ACL that is not listed would outlast its revocation. */
+    if (has_acls && result != COPY_RETRY) origins_update(mirror);
     return result;
 }
 

@@ -1,12 +1,15 @@
 """A mirror takes back the ACLs that it has copied, and no others. Its standby admits the source's users."""
+import json
+import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "cli/backup"))
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "security/acls"))
-from dohle import Node, check_dohle
+from dohle import DOHLE, Node, check_dohle
 from secured import ANY_ACL, AUTHORIZER, acl
 from support import SMALL, accepted, dohle, mirror, scram_node
 from topic_calls import values_of
@@ -51,6 +54,22 @@ def test_revoked_acls_go_and_own_ones_stay(prod, standby, count):
     mirror("run", prod, standby, "--once")
     assert users(standby) == {"earlier", "later"}
     assert "does not have 2 of this cluster's ACLs" in mirror("status", prod, standby, status=1)
+
+
+def test_a_revoked_acl_goes_although_a_quota_is_refused(prod):
+    command = [DOHLE, "start", "--test", "--set", f"authorizer.class.name={AUTHORIZER}", "--set", "super.users=User:ANONYMOUS"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as server:
+        ready = json.loads(server.stdout.readline())
+        standby = SimpleNamespace(address=ready["bootstrap"], port=ready["port"])
+        mirror("run", prod, standby, "--once")
+        dohle("fault", "--control", ready["control"], "add", "api=AlterClientQuotas", "error=CLUSTER_AUTHORIZATION_FAILED")
+        dohle("quota", "set", "consumer_byte_rate=1000", "--user", "alice", "-b", prod.address)
+        grant(prod, acl("bob", "Read Group g"))
+        mirror("run", prod, standby, "--once", status=1)
+        assert users(standby) == {"bob"}
+        revoke(prod)
+        mirror("run", prod, standby, "--once", status=1)
+        assert not users(standby)
 
 
 def test_the_list_outlasts_a_deleted_copy_and_a_mirror_of_one_topic(prod, standby):
