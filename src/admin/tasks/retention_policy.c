@@ -7,9 +7,9 @@
 
 struct view retention_policy_name(enum retention_key key)
 {
-    static const char *const names[RETENTION_KEYS] = {"cleanup.policy", "retention.ms",
-                                                      "retention.bytes", "min.compaction.lag.ms", "remote.storage.enable",
-                                                      "remote.log.delete.on.disable"};
+    static const char *const names[RETENTION_KEYS] = {
+        "cleanup.policy",        "retention.ms",          "retention.bytes",
+        "min.compaction.lag.ms", "remote.storage.enable", "remote.log.delete.on.disable"};
     return view_of_string(names[key]);
 }
 

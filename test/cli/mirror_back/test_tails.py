@@ -461,6 +461,19 @@ def test_a_record_that_arrives_during_the_demotion_stays(faulty, standby, passed
     assert write(faulty, "orders", b"later") == 4
 
 
+def test_the_promotion_of_one_topic_removes_no_record_of_another(prod, standby):
+    """The two topics named audit only share their name."""
+    for node in (prod, standby):
+        create(node, "audit")
+    write(prod, "audit", b"live")
+    write(standby, "audit", b"a test")
+    create(prod, "orders")
+    mirror("run", prod, standby, "--once", status=1)
+    promote(standby)
+    assert "no stored promotion of that topic" in demote(prod, standby, new_archive(), status=1)
+    assert values(prod, "audit") == [b"live"]
+
+
 def test_a_marker_from_after_the_promotion_needs_no_force(prod, standby):
     create(prod, "orders")
     write(prod, "orders", b"common")

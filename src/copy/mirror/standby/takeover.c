@@ -114,8 +114,6 @@ enum copy_result takeover_check_demotion(struct mirror *mirror)
     bool has_writable = false;
     backup_foreach (topic, mirror->topics) {
         struct takeover own = takeover_of_topic(mirror, topic->source);
-        /* The source may have created the topic again after it took over. */
-        if (own.by != TAKEOVER_BY_SOURCE && !is_mirrored) own = cluster;
         topic->promoted_ms = own.by == TAKEOVER_BY_SOURCE ? own.promoted_ms : 0;
         has_writable |= topic->state == MIRROR_CONFLICT;
     }
