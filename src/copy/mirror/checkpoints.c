@@ -232,8 +232,9 @@ enum copy_result mirror_write_checkpoints(struct mirror *mirror)
     int16_t error = restore_group(&mirror->to, &commit.group);
     if (error == KAFKA_POLICY_VIOLATION)
         return brokers_later(&mirror->to, "a topic has just been promoted");
-    return brokers_check(&mirror->to, error, VIEW_NULL,
-                         "commit the offsets of group " MIRROR_GROUP);
+    return brokers_check(
+        &mirror->to, error, VIEW_NULL, "commit the offsets of group " MIRROR_GROUP "%s",
+        error == KAFKA_OFFSET_METADATA_TOO_LARGE ? " (upgrade this cluster's nodes first)" : "");
 }
 
 static int16_t commit_for_good(struct brokers *to, const struct backup_group *group)
