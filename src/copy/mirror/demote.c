@@ -249,14 +249,17 @@ int demote_check(struct mirror *mirror)
     return brokers_retry(&mirror->to, takeover_check_records, mirror) ? JOB_OK : JOB_FAILED;
 }
 
+static int begin(struct mirror *mirror)
+{
+    if (brokers_retry(&mirror->to, demote, mirror)) return JOB_OK;
+    return copy_fail(mirror->job, "the demotion is not complete; the same command continues it");
+}
+
 int demote_execute(struct mirror *mirror, struct archive *archive)
 {
-    struct copy_job *job = mirror->job;
     backup_foreach (topic, mirror->topics)
         assert(topic->state == MIRROR_FOLLOWING || archive != NULL);
     if ((archive != NULL && check_protection(mirror) != JOB_OK) || demote_check(mirror) != JOB_OK)
         return JOB_FAILED;
-    if (!brokers_retry(&mirror->to, demote, mirror))
-        return copy_fail(job, "the demotion is not complete; the same command continues it");
-    return archive == NULL ? JOB_OK : set_aside_topics(mirror, archive);
+    return archive == NULL ? begin(mirror) : set_aside_topics(mirror, archive, begin);
 }

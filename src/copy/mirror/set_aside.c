@@ -138,7 +138,8 @@ static bool add_point(struct set_aside *aside, struct archive_destination *to)
     return archive_destination_add_point(to, aside->saved_ms);
 }
 
-static int save(struct set_aside *aside, struct archive_destination *to)
+/* Chooses what to save, and refuses an archive that cannot take it. */
+static int prepare(struct set_aside *aside, struct archive_destination *to)
 {
     struct mirror *mirror = aside->mirror;
     struct archive *archive = aside->archive;
@@ -153,8 +154,14 @@ static int save(struct set_aside *aside, struct archive_destination *to)
     backup_foreach (topic, mirror->topics)
         if (topic->state == MIRROR_DEMOTING && topic->removal != REMOVAL_ORDERED)
             add_saved(aside, topic);
+    return aside->saved.topics.count == 0 || read_earlier_topics(aside) ? JOB_OK : JOB_FAILED;
+}
+
+static int save(struct set_aside *aside, struct archive_destination *to)
+{
+    struct mirror *mirror = aside->mirror;
+    struct archive *archive = aside->archive;
     if (aside->saved.topics.count == 0) return JOB_OK;
-    if (!read_earlier_topics(aside)) return JOB_FAILED;
     mirror->copier.destination = &to->base;
     const struct archive_entry *point =
         brokers_retry(&mirror->to, copy_to_archive, aside) && add_point(aside, to)
@@ -284,15 +291,17 @@ static enum copy_result remove_tails(void *context)
     return tails_remove(aside->mirror, &aside->saved);
 }
 
-int set_aside_topics(struct mirror *mirror, struct archive *archive)
+int set_aside_topics(struct mirror *mirror, struct archive *archive, int (*begin)(struct mirror *))
 {
     struct set_aside aside = {.mirror = mirror, .archive = archive};
     struct archive_destination to;
     sort_items(mirror->topics.items, mirror->topics.count, sizeof(struct mirror_topic),
                compare_topics);
     int code = archive_destination_open(archive, &mirror->arena, &aside.saved, &to)
-                   ? save(&aside, &to)
+                   ? prepare(&aside, &to)
                    : JOB_FAILED;
+    if (code == JOB_OK) code = begin(mirror);
+    if (code == JOB_OK) code = save(&aside, &to);
     archive_destination_close(&to);
     if (code != JOB_OK) return code;
     backup_foreach (topic, mirror->topics)

@@ -8,5 +8,8 @@
 #include "copy/archive/archive.h"
 #include "copy/mirror/mirror.h"
 
-/* After mirror_find_common(): replaces the MIRROR_DEMOTING topics. Returns an enum job_result. */
-MUST_USE int set_aside_topics(struct mirror *mirror, struct archive *archive);
+/* After mirror_find_common(): replaces the MIRROR_DEMOTING topics. Calls `begin` once the archive
+ * is accepted. Both return an enum job_result. */
+MUST_USE int set_aside_topics(struct mirror *mirror,
+                              struct archive *archive,
+                              int (*begin)(struct mirror *));

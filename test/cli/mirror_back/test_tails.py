@@ -226,6 +226,14 @@ def test_a_promotion_ends_a_demotion_that_has_removed_nothing(faulty, standby):
     assert values(faulty) == [b"common", b"diverged", b"too", b"later"]
 
 
+def test_a_refused_archive_leaves_all_topics_writable(prod, standby):
+    create(prod, "audit")
+    diverge(prod, standby)
+    backup(archive := new_archive(), prod)
+    assert "holds another backup" in demote(prod, standby, archive, status=1)
+    assert (write(prod, "audit", b"v"), write(prod, "orders", b"v")) == (0, 3)
+
+
 def test_a_second_failover_needs_its_own_archive(prod, standby):
     diverge(prod, standby)
     demote(prod, standby, archive := new_archive())
