@@ -220,6 +220,7 @@ class Pass:
         return subprocess.Popen(
             [*namespace_command(), "java", *JVM_OPTIONS, *(FAST_CRYPTOGRAPHY if alone else ()), "-Xmx1g" if alone else "-Xmx3g", *FEW_PAUSES,
              "-XX:ReservedCodeCacheSize=128m", "-XX:+UseTransparentHugePages", "--add-opens=java.security.jgss/sun.security.krb5=ALL-UNNAMED",
+             "-Djava.util.concurrent.ForkJoinPool.common.parallelism=256",  # The tests that run side by side block in its tasks.
              *(f"-D{name}={value}" for name, value in properties.items()),
              "-cp", class_path(not self.options.kafka), "shim.Runner", scratch / "jobs", self.directory / f"results-{time.time_ns()}.tsv",
              self.directory / "failures", "1" if alone else str(self.options.threads), str(self.options.limit)],

@@ -17,6 +17,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.locks.LockSupport;
 import kafka.server.KafkaConfig;
 import kafka.server.SharedServer;
 import org.apache.kafka.common.KafkaException;
@@ -265,7 +266,11 @@ final class Node {
             killed.endExpected = true;
             killed.process.destroyForcibly();
             // The JVM learns late of a crash, so the status must show that the signal was the cause.
-            int status = killed.process.onExit().join().exitValue();
+            // Process.onExit would need the common pool, in which a failed test may leave a blocked task.
+            while (killed.process.isAlive()) {
+                LockSupport.parkNanos(1_000_000);
+            }
+            int status = killed.process.exitValue();
             if (!ended && status != KILLED_STATUS) {
                 context.exits.add("node " + id + " exited with status " + status);
             }
