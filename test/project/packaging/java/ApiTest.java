@@ -1,5 +1,6 @@
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.junit.jupiter.api.Assertions.fail;
 
@@ -9,8 +10,11 @@ import dohle.Options;
 import java.io.InputStream;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.Semaphore;
 import org.apache.kafka.clients.admin.Admin;
 import org.junit.jupiter.api.Nested;
 import org.junit.jupiter.api.RepeatedTest;
@@ -51,6 +55,18 @@ class ApiTest {
         try (dohle.Dohle server = dohle.Dohle.start(new Options().registry());
                 InputStream body = URI.create(server.registryUrl() + "/subjects").toURL().openStream()) {
             assertEquals("[]", new String(body.readAllBytes(), StandardCharsets.UTF_8).trim());
+        }
+    }
+
+    @Test
+    void closesWhileTheCommonPoolIsBlocked() {
+        Semaphore blocked = new Semaphore(0);
+        int tasks = ForkJoinPool.getCommonPoolParallelism() + 8;
+        for (int i = 0; i < tasks; i++) ForkJoinPool.commonPool().execute(blocked::acquireUninterruptibly);
+        try {
+            assertTimeoutPreemptively(Duration.ofSeconds(120), () -> dohle.Dohle.start(new Options()).close());
+        } finally {
+            blocked.release(tasks);
         }
     }
 

@@ -12,10 +12,12 @@ import java.nio.file.StandardCopyOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Comparator;
 import java.util.List;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 
 /** Unpacks the bundled program into the user's cache directory, once for each build. */
 final class Program {
+    private static final int EXIT_SECONDS = 30;
     private static final String CPU = System.getProperty("os.arch").replace("amd64", "x86_64");
     private static final String LOADER = CPU.equals("x86_64") ? "/lib64/ld-linux-x86-64.so.2" : "/lib/ld-linux-aarch64.so.1";
 
@@ -47,10 +49,27 @@ final class Program {
         return Program.class.getResource("native/" + folder + "/index") != null;
     }
 
+    /**
+     * Waits for the process, and kills it if that takes too long. It works in a thread that a test's timeout has
+     * interrupted. Process.onExit would need the common pool, which the tests' own tasks may occupy.
+     */
+    static int exitCode(Process process) {
+        boolean interrupted = false;
+        while (process.isAlive()) {
+            try {
+                if (!process.waitFor(EXIT_SECONDS, TimeUnit.SECONDS)) process.destroyForcibly();
+            } catch (InterruptedException e) {
+                interrupted = true;
+            }
+        }
+        if (interrupted) Thread.currentThread().interrupt();
+        return process.exitValue();
+    }
+
     private static boolean runs(String program) {
         try {
             Process process = new ProcessBuilder(program, "--version").redirectErrorStream(true).redirectOutput(Redirect.DISCARD).start();
-            return process.onExit().join().exitValue() == 0;
+            return exitCode(process) == 0;
         } catch (IOException e) {
             return false;
         }

@@ -11,12 +11,9 @@ import java.io.InputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
 
 /** The process of {@code dohle start --test}, its control protocol (docs/faults.md) and its log. */
 final class Server {
-    private static final int EXIT_SECONDS = 30;
-
     final JsonObject ready;
     private final Process process;
     private final InputStream logFile;
@@ -80,9 +77,7 @@ final class Server {
 
     private int end() {
         process.destroy();
-        // Unlike waitFor, join works in a thread that a test's timeout has interrupted.
-        process.onExit().completeOnTimeout(process, EXIT_SECONDS, TimeUnit.SECONDS).join();
-        int code = process.destroyForcibly().onExit().join().exitValue();
+        int code = Program.exitCode(process);
         synchronized (log) {
             try (logFile) {
                 logFile.transferTo(log);
