@@ -153,6 +153,10 @@ static int confirm_and_restore(struct cli *cli, struct restore *restore)
     int code = cli_flush(cli);
     backup_foreach (topic, restore->state.topics)
         warn_about_adoption(restore, topic);
+    if (restore->state.omitted.count > 0)
+        copy_warn(restore->job, "this restore point is incomplete: its backup left out \"%.*s\"%s",
+                  VIEW_ARG(restore->state.omitted.items->value),
+                  restore->state.omitted.count > 1 ? " and more" : "");
     warn_about_losses(restore, 0);
     if (code != CLI_OK || cli_has(cli, "dry-run")) return code;
     code = cli_confirm(cli, "Restore this?");

@@ -97,12 +97,13 @@ def test_a_mirror_topic_fails_the_backup(archive, source):
         assert_complete(archive)
 
 
-def test_a_mistyped_topic_fails_the_backup_but_a_deleted_one_does_not(archive, source):
+def test_a_mistyped_topic_fails_the_backup_but_a_deleted_one_does_not(archive, source, target):
     for topic in ("spelled", "dropped"):
         create(source, topic)
     options = ("-t", "spelled", "-t", "dropped")
     backup(archive, source, *options)
     assert_incomplete(archive, dohle("backup", "create", archive, "-b", source.address, *options, "-t", "speled", status=1), 'topic "speled" is not backed up')
+    assert 'its backup left out "speled"' in restore(archive, target, "--dry-run")
     delete(source, "dropped")
     for _ in range(2):
         backup(archive, source, *options, "-t", "future-*")
