@@ -187,7 +187,7 @@ class Node:
     def launch(self):
         """Start the process; do not wait until it serves."""
         check_not_crashed(self.process, self.said)
-        where = () if "log.dirs" in self.settings else ("--data", self.directory)
+        where = () if "log.dirs" in self.settings or "--test" in self.options else ("--data", self.directory)
         command = [DOHLE, "start", *where, *self.options]
         for name, value in self.settings.items():
             if value is not None:  # None leaves the server's default.
