@@ -214,8 +214,16 @@ static bool upgrade(const struct group *classic, struct step *step, struct consu
 
 /* ---- consumer to classic --------------------------------------------------------------------- */
 
+/* The group's record has only the selected protocol of each member. */
+struct listed_protocols {
+    struct view member_id;
+    struct join_group_request request;
+};
+
 struct downgrade_followup {
     struct group_followup base;
+    struct listed_protocols *listed;
+    uint32_t member_count;
     struct groups *groups;
     struct view group_id, member_id;
     struct group_wait *wait; /* The JoinGroup of that member, or NULL. */
@@ -241,6 +249,11 @@ static enum groups_result downgrade_applied(struct group_followup *followup,
         return result;
     }
     struct group *group = groups_find(f->groups, f->group_id);
+    /* Until a member rejoins, its protocols decide who else may join. */
+    for (uint32_t i = 0; i < f->member_count; i++)
+        (void)!classic_member_set_protocols(
+            classic_member_of(group_find_member(group, f->listed[i].member_id)),
+            &f->listed[i].request);
     list_foreach (link, &group->member_list)
         classic_member_renew(classic_member_at(link));
     if (f->wait != NULL)
@@ -303,6 +316,26 @@ static bool build_classic(struct classic_group *draft,
            group_text_set(group->groups->mem, &draft->protocol, classic_select_protocol(draft));
 }
 
+/* Failure to allocate is in arena->failed. */
+static struct listed_protocols *list_protocols(const struct group *draft, struct arena *arena)
+{
+    struct listed_protocols *all = group_array(arena, draft->members.count, sizeof(*all));
+    struct listed_protocols *next = all;
+    list_foreach (link, &draft->member_list) {
+        const struct classic_member *member = classic_member_at(link);
+        classic_protocol *items = group_array(arena, member->protocols->count, sizeof(*items));
+        if (arena->failed) return NULL;
+        for (uint32_t i = 0; i < member->protocols->count; i++)
+            items[i] = (classic_protocol){
+                .name = arena_copy(arena, member->protocols->items[i].name),
+                .metadata = arena_copy(arena, member->protocols->items[i].metadata)};
+        *next++ = (struct listed_protocols){
+            arena_copy(arena, member->base.id), .request.protocols.items = items,
+            .request.protocols.count = (int32_t)member->protocols->count};
+    }
+    return all;
+}
+
 /* At least one member must stay, and all that stay must use the classic protocol. */
 static bool may_downgrade(const struct group *group,
                           const struct engine_leaving *leaving,
@@ -334,6 +367,8 @@ bool conversion_downgrade(struct consumer_group *group,
         !build_classic(classic_group_of(draft), step->arena, leaving, joining) ||
         !classic_record_put(classic_group_of(draft), step, NULL))
         step->arena->failed = true;
+    uint32_t member_count = draft->members.count;
+    struct listed_protocols *listed = list_protocols(draft, step->arena);
     group_draft_free(draft);
     if (group_step_is_too_large(step)) { /* Otherwise no member could leave or expire any more. */
         step->record_count = 0;
@@ -342,6 +377,8 @@ bool conversion_downgrade(struct consumer_group *group,
     }
     *followup = (struct downgrade_followup){
         .base = {downgrade_applied, downgrade_failed, .converts = base},
+        .listed = listed,
+        .member_count = member_count,
         .groups = base->groups,
         .group_id = base->id, /* The group is converted in place. */
         .member_id = joining == NULL ? VIEW_NULL : joining->h.member_id,

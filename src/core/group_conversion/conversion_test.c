@@ -56,6 +56,7 @@ struct wish {
     const char *instance;
     const char *owned; /* Digits; "": nothing. */
     const char *protocol;
+    const char *second_protocol;
     const char *type;
     struct view metadata; /* In place of a subscription to foo. */
     int16_t version;
@@ -77,8 +78,10 @@ static enum step_result join_step(struct crig *rig, struct wish wish, struct cal
     in.session_timeout_ms = 5000;
     in.rebalance_timeout_ms = 10000;
     in.protocol_type = view_of_string(wish.type != NULL ? wish.type : "consumer");
-    in.protocols.items = &protocol;
-    in.protocols.count = 1;
+    struct join_group_request_join_group_request_protocol both[] = {protocol, protocol};
+    both[1].name = view_of_string(wish.second_protocol);
+    in.protocols.items = both;
+    in.protocols.count = wish.second_protocol != NULL ? 2 : 1;
     struct group_join ask = {
         .request = &in, .client_id = VIEW("app"), .client_host = VIEW("/here")};
     struct step step;
@@ -436,6 +439,21 @@ static void downgrade(void **state) /* T104 */
     assert_int_equal(got.count, 2);
 }
 
+static void a_downgrade_keeps_all_protocols_of_a_member(void **state)
+{
+    static struct call waiting;
+    struct crig *rig = *state;
+    struct call call;
+    crig_topic(rig, "foo", 4);
+    crig_join(rig, "N", "foo");
+    assert_int_equal(join(rig, (struct wish){.second_protocol = "sticky"}, &call), KAFKA_NONE);
+    crig_beat(rig, "N", (struct crig_beat){.epoch = -1});
+    assert_null(crig_consumer(rig));
+    assert_int_equal(join(rig, (struct wish){.protocol = "other"}, &call),
+                     KAFKA_INCONSISTENT_GROUP_PROTOCOL);
+    assert_int_equal(join(rig, (struct wish){.protocol = "sticky"}, &waiting), -1000);
+}
+
 /* Connection 7 has input that has been waiting since the time in `context`. */
 static int64_t blocked_watermark(void *context, uint64_t connection_id, struct view group_id)
 {
@@ -642,6 +660,7 @@ int main(void)
         CASE(upgrade_answers_who_waits),
         CASE(no_upgrade),
         CASE(downgrade),
+        CASE(a_downgrade_keeps_all_protocols_of_a_member),
         CASE(waiting_input_postpones_timeouts_after_an_upgrade),
         CASE(waiting_input_postpones_timeouts_after_a_downgrade),
         CASE(eviction),
