@@ -309,6 +309,29 @@ static void offsets_by_time(void **state)
     }
 }
 
+/* The search begins while the first segment's last batch is still being written. */
+static void an_unwritten_largest_timestamp_does_not_count_as_deleted(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    struct log_query query;
+    for (int64_t time = 100; time <= 500; time += 100)
+        rig_append(rig, log,
+                   &(struct rig_batch){.count = 1, .value_bytes = 5000, .timestamp_ms = time});
+    rig_settle(rig);
+    log_set_high_watermark(log, 5);
+    (void)log_delete_records(log, 1);
+    rig_settle(rig);
+    rig_append(rig, log, &(struct rig_batch){.count = 1, .timestamp_ms = 900});
+    assert_int_equal(log_roll(log), LOG_OK);
+    rig_append(rig, log, &(struct rig_batch){.count = 1, .timestamp_ms = 200});
+    if (rig_ask(rig, log, LOG_MAX_TIMESTAMP, &query) == LOG_OK)
+        assert_true(query.found_timestamp_ms >= 500);
+    rig_settle(rig);
+    assert_int_equal(rig_ask(rig, log, LOG_MAX_TIMESTAMP, &query), LOG_OK);
+    assert_int_equal(query.found_timestamp_ms, 900);
+}
+
 static void recompression(void **state)
 {
     struct rig *rig = *state;
@@ -544,6 +567,7 @@ int main(void)
         LOG_TEST(producers_are_remembered),
         LOG_TEST(transactions_hold_the_stable_end),
         LOG_TEST(offsets_by_time),
+        LOG_TEST(an_unwritten_largest_timestamp_does_not_count_as_deleted),
         LOG_TEST(recompression),
         LOG_TEST(follower_appends),
         LOG_TEST(follower_indexes_each_batch),

@@ -380,7 +380,10 @@ static void query_step(struct log_query *query)
     work->offsets = (struct scan_offsets){segment->base, segment->written_end, -1, 0};
     work->trusts_epochs = segment->epochs == SEGMENT_EPOCHS_AGREE;
     work->start = log->start;
-    work->partly_deleted = segment->base < log->start;
+    /* A largest timestamp that is not written yet is not found either, but it is not deleted. */
+    work->partly_deleted =
+        segment->base < log->start && (work->timestamp_ms != LOG_MAX_TIMESTAMP ||
+                                       segment->max_time.max_offset < segment->written_end);
     work->searched_end = segment->written_end;
     work->max_timestamp_ms = segment->max_time.max_timestamp_ms;
     memory_share(&work->memory, log->logs->mem, 0);
