@@ -104,7 +104,11 @@ static int32_t find_unlisted(const struct metadata_response *metadata)
     return -1;
 }
 
-static enum copy_result compare_leaders(struct brokers *brokers, int32_t witness)
+enum new_topics { NEW_TOPICS_COUNT, NEW_TOPICS_ARE_IGNORED };
+
+static enum copy_result compare_leaders(struct brokers *brokers,
+                                        int32_t witness,
+                                        enum new_topics new_topics)
 {
     struct metadata_request all = {.topics.count = -1, .allow_auto_topic_creation = true};
     const struct metadata_response *current =
@@ -115,7 +119,8 @@ static enum copy_result compare_leaders(struct brokers *brokers, int32_t witness
         backup_foreach (seen, topic->partitions) {
             const partition_metadata *known =
                 talk_find_partition(&brokers->talk, topic->name, seen->partition_index);
-            if (known == NULL || seen->leader_epoch > known->leader_epoch)
+            if (known == NULL ? new_topics == NEW_TOPICS_COUNT
+                              : seen->leader_epoch > known->leader_epoch)
                 return brokers_later(brokers, "%.*s-%d has a new leader", VIEW_ARG(topic->name),
                                      seen->partition_index);
         }
@@ -138,7 +143,15 @@ enum copy_result freshness_confirm(struct brokers *brokers, const char *advice)
             witness = call->to.number;
     }
     enum copy_result result = check_lists(brokers, calls);
-    if (result != COPY_OK || absent < 0) return result;
+    if (result != COPY_OK || (absent < 0 && calls.count == 0)) return result;
+    if (absent < 0) {
+        /* A broker that has just been unfenced is listed again before it knows its successors.
+         * The client's metadata may be from it, but one of two brokers is another. */
+        int32_t first = calls.items[0].to.number;
+        result = compare_leaders(brokers, first, NEW_TOPICS_ARE_IGNORED);
+        return result == COPY_OK ? compare_leaders(brokers, witness, NEW_TOPICS_ARE_IGNORED)
+                                 : result;
+    }
     enum quorum_check found = quorum_check_broker(brokers, witness);
     if (found == QUORUM_CHECK_UNCONFIRMED)
         return brokers_later(
@@ -152,5 +165,5 @@ enum copy_result freshness_confirm(struct brokers *brokers, const char *advice)
             absent,
             found == QUORUM_CHECK_DENIED ? "the permission Describe on the cluster"
                                          : "Dohle, or Kafka 3.3 or later in KRaft mode");
-    return compare_leaders(brokers, witness);
+    return compare_leaders(brokers, witness, NEW_TOPICS_COUNT);
 }
