@@ -56,7 +56,7 @@ class Sequence:
         self.assignor = self.random.choice(["range", "cooperative-sticky", "cooperative-sticky"])
         self.is_static = self.random.random() < 0.25
         self.running, self.open, self.crashed = [], set(), set()  # The last two have names.
-        self.partitions, self.owners, self.stalled = 6, {}, set()
+        self.partitions, self.owners, self.stalled, self.started = 6, {}, set(), []
         self.counts, self.trace, self.group_type = collections.Counter(), [], None
 
     # The model
@@ -139,6 +139,7 @@ class Sequence:
                     **LIBRARIES[library], **(CLASSIC if protocol == "classic" else {}), **chosen}
         self.hosts.send(library, "start", name, *(f"{key}={value}" for key, value in settings.items()))
         self.running.append(consumer)
+        self.started.append(consumer)
         self.open.add(name)
         if draw.random() < 0.85:
             self.wait_until(lambda: any(found == (consumer.instance or name) for found, _, _ in self.describe()[1]), "a consumer does not join")
@@ -214,8 +215,11 @@ class Sequence:
         for _ in range(count):
             has_members = bool(self.running)
             # The static leader of a classic group misses partitions that were added while it was away (KIP-814).
+            # When partitions are added, librdkafka's classic consumer rejoins without waiting for its callback to revoke the others.
+            may_grow = not self.is_static and not any(consumer.library == "librdkafka" and consumer.protocol == "classic" and consumer.name in self.open
+                                                      for consumer in self.started)
             weights = {self.start: 8 * (len(self.running) < CONSUMERS_MAX), self.stop: 4 * has_members, self.crash: 4 * has_members,
-                       self.restart: 6 * has_members, self.expire_the_dead: 2, self.add_partition: 0 if self.is_static else 2, self.proceed: 2, self.settle: 4}
+                       self.restart: 6 * has_members, self.expire_the_dead: 2, self.add_partition: 4 * may_grow, self.proceed: 2, self.settle: 4}
             self.take(*self.random.choices(list(weights), list(weights.values())))
 
     def take_steps(self):
