@@ -1,7 +1,7 @@
 """The way out of each minor release of Kafka 2, with a partition that has been reassigned."""
 import old_client as client
 import pytest
-from dohle import Node
+from dohle import Node, until
 from old_copies import SETTINGS
 from old_kafka import OldKafka
 from support import accepted, backup, mirror, new_archive, restore
@@ -12,7 +12,11 @@ SINGLE = ("--replication-factor", 1)
 
 
 def leader_of(kafka):
-    return kafka.brokers[ask(kafka, "Metadata", 4, {"Topics": [{"Name": "orders"}]})["Topics"][0]["Partitions"][0]["LeaderId"] - 1]
+    def find():
+        partitions = ask(kafka, "Metadata", 4, {"Topics": [{"Name": "orders"}], "AllowAutoTopicCreation": False})["Topics"][0]["Partitions"]
+        return partitions and partitions[0]["LeaderId"] > 0 and kafka.brokers[partitions[0]["LeaderId"] - 1]
+
+    return until(find, "a leader")
 
 
 @pytest.mark.parametrize("version", RELEASES)
