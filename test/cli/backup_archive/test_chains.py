@@ -244,7 +244,7 @@ def test_points_are_found_without_listing_all(archive, source, target):
         assert len(store.requests) == 9
         restore("s3://bucket", target, *endpoint)
         assert len(store.requests) <= 9 + 10
-        restore("s3://bucket", target, *endpoint, "--rename", "aged=aged-one-day", "--topic-config", "retention.ms=86400000")
+        restore("s3://bucket", target, *endpoint, "--rename", "aged=kept-one-day", "--topic-config", "retention.ms=86400000")
         assert len(store.requests) <= 9 + 10 + 10 + 2, "the check of the retention reads only the first and the last chunk"
     for point in (1, 999, 1251, 2500):
         assert f"restore point {point} at" in restore(archive, target, "--dry-run", "--rename", "aged=unused", "--at", first_ms + point - 1)

@@ -101,7 +101,8 @@ async function topics() {
   await click("Edit");
   await submit({ value: "compact" }, "Save");
   await see("from delete to compact, which can delete up to 1 of 1 record");
-  await submit({ word: "scratch" }, "Save");
+  await page.locator("[name=word]").fill("scratch");
+  await page.getByRole("dialog", { name: "Delete records" }).getByRole("button", { name: "Save" }).click();
   await see("compact", "td");
   await click("Delete topic");
   await submit({ word: "other" }, "Delete");

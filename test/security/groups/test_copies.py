@@ -10,7 +10,7 @@ ALLOW = 3
 def copy_command(kind, source, archive):
     if kind == "restore":
         check_dohle("backup", "create", archive, "-b", source.bootstrap)
-        return "restore", archive, "--yes"
+        return "restore", archive, "--yes", "--topic-config", "retention.ms=-1"
     return "mirror", "run", "--from", source.bootstrap, "--once"
 
 

@@ -57,7 +57,7 @@ def test_a_user_without_permissions_sees_the_own_name_and_groups(cluster, tmp_pa
 
 def test_asking_for_the_login_reveals_nothing_else(cluster):
     keys = ["dohle.caller.groups", "dohle.caller.principal", "dohle.super.user", "log.retention.ms"]
-    check_dohle("cluster", "set", "log.retention.ms=123456789", "-b", cluster.bootstrap)
+    check_dohle("cluster", "set", "log.retention.ms=123456789", "--yes", "-b", cluster.bootstrap)
     cluster.settle()
     request = {"Resources": [{"ResourceType": 4, "ResourceName": name, "ConfigurationKeys": keys} for name in ("", "1", "")]}
     own, *others = cluster.ask("alice", "DescribeConfigs", 4, request)["Results"]
