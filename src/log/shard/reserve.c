@@ -143,7 +143,9 @@ bool reserve_release(struct reserve *reserve,
                              reserve_free_bytes(reserve, io) >= bytes;
     bool has_blocks = lacks_only_inodes || release_bytes(reserve, io, bytes, kept);
     bool has_inodes = release_inodes(reserve, io, kept);
-    publish_room(reserve, has_blocks ? reserve_free_bytes(reserve, io) : 0);
+    /* A reserve of one file is empty after its first release, which has freed all of it. */
+    bool trusts_free_bytes = has_blocks || reserve->file_count == 1;
+    publish_room(reserve, trusts_free_bytes ? reserve_free_bytes(reserve, io) : 0);
     (void)pthread_mutex_unlock(&reserve->lock);
     return has_inodes || (has_blocks && !lacks_only_inodes);
 }
