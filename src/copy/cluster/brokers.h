@@ -15,7 +15,7 @@ struct brokers {
     struct copy_job *job;
     int64_t retry_ms;
     bool skips_denied; /* brokers_describe() sets the `problem` of a topic that it may not read. */
-    bool only_validates;          /* brokers_alter() changes nothing. */
+    bool only_validates;          /* Configs and quotas are not changed. */
     BACKUP_LIST(uint64_t) warned; /* For foreign_values.h; in the job's arena. */
     bool progressed;              /* A step sets this when it has copied records. */
     struct arena response;        /* Of the last brokers_ask(). */

@@ -6,8 +6,6 @@
 #include "core/config.h"
 #include "core/controller/cluster_acl.h"
 #include "core/quota/quota.h"
-#include "gen/alter_client_quotas_request.h"
-#include "gen/alter_client_quotas_response.h"
 
 #define LONG_MAX_TEXT "9223372036854775807"
 #define INT_MAX_TEXT  "2147483647"
@@ -48,7 +46,7 @@ static struct view describe_acl(struct arena *arena, const struct backup_acl *ac
                        VIEW_ARG(acl->resource), VIEW_ARG(acl->host));
 }
 
-static struct view describe_quota(struct arena *arena, const struct backup_quota *quota)
+struct view foreign_values_describe_quota(struct arena *arena, const struct backup_quota *quota)
 {
     struct view text =
         view_format(arena, "the quota %.*s=%.15g of", VIEW_ARG(quota->key), quota->value);
@@ -114,7 +112,7 @@ void foreign_values_translate_quota(struct brokers *source, struct backup_quota 
     backup_foreach (part, quota->entity)
         is_default &= part->value.null;
     if (key == NULL || quota->value != 0 || is_default) return;
-    struct view text = describe_quota(arena, quota);
+    struct view text = foreign_values_describe_quota(arena, quota);
     quota->value = key->number == QUOTA_DOUBLE ? 0.001 : 1;
     warn_once(source, view_format(arena, "%.*s is copied as %g", VIEW_ARG(text), quota->value));
 }
@@ -137,23 +135,4 @@ enum copy_result foreign_values_check_acls(struct brokers *to, const struct back
         result = COPY_FAILED;
     }
     return result;
-}
-
-enum copy_result foreign_values_check_quota(struct brokers *to, const struct backup_quota *quota)
-{
-    struct alter_client_quotas_request_op_data operation = {quota->key, .value = quota->value};
-    struct alter_client_quotas_request_entry_data entry = {.ops.items = &operation, .ops.count = 1};
-    struct alter_client_quotas_request request = {
-        .entries.items = &entry, .entries.count = 1, .validate_only = true};
-    BACKUP_ARRAY(&to->talk.arena, entry.entity.items, quota->entity.count);
-    backup_foreach (part, quota->entity)
-        entry.entity.items[entry.entity.count++] = (struct alter_client_quotas_request_entity_data){
-            part->name, .entity_name = part->value};
-    const struct alter_client_quotas_response *response =
-        brokers_ask(to, -1, &wire_alter_client_quotas_request, &request, 1);
-    if (response == NULL || response->entries.count != 1) return COPY_RETRY;
-    struct view text = describe_quota(&to->talk.arena, quota);
-    return brokers_check(
-        to, response->entries.items->error_code, response->entries.items->error_message,
-        "set %.*s (change it in the source, or use --skip quotas)", VIEW_ARG(text));
 }

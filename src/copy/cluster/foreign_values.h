@@ -11,8 +11,9 @@ void foreign_values_translate_topic(struct brokers *source, struct backup_topic 
 void foreign_values_translate_acl(struct brokers *source, struct backup_acl *acl);
 void foreign_values_translate_quota(struct brokers *source, struct backup_quota *quota);
 
-/* Parts of a step. They change nothing, and print each entry that the cluster would refuse. */
+/* The quota with its value and entity, for a message. */
+struct view foreign_values_describe_quota(struct arena *arena, const struct backup_quota *quota);
+
+/* A part of a step. It changes nothing, and prints each ACL that the cluster would refuse. */
 MUST_USE enum copy_result foreign_values_check_acls(struct brokers *to,
                                                     const struct backup_state *state);
-MUST_USE enum copy_result foreign_values_check_quota(struct brokers *to,
-                                                     const struct backup_quota *quota);

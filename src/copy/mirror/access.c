@@ -469,8 +469,7 @@ static enum copy_result handle_extra_quotas(struct mirror *mirror)
             *BACKUP_ADD(&mirror->arena, mirror->leftovers.access.quotas) = *quota;
         else if (deletes && refuses_deletion(mirror))
             return COPY_FAILED;
-        else if (result == COPY_OK && mirror->operation != MIRROR_STATUS &&
-                 mirror->operation != MIRROR_DRY_RUN)
+        else if (result == COPY_OK && mirror->operation != MIRROR_STATUS)
             result = restore_change_quota(&mirror->to, quota, RESTORE_QUOTA_DELETE);
     }
     return result;
@@ -490,9 +489,7 @@ static enum copy_result copy_quotas(struct mirror *mirror)
         if (!is_selected(mirror->job, quota) || (local != NULL && local->value == quota->value))
             continue;
         if (mirrors_another_cluster(mirror)) return COPY_FAILED;
-        enum copy_result set = foreign_values_check_quota(&mirror->to, quota);
-        if (set == COPY_OK && mirror->operation != MIRROR_DRY_RUN)
-            set = restore_change_quota(&mirror->to, quota, RESTORE_QUOTA_SET);
+        enum copy_result set = restore_change_quota(&mirror->to, quota, RESTORE_QUOTA_SET);
         if (set == COPY_RETRY) return set;
         result = copier_worse(result, set);
     }

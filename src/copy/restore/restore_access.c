@@ -4,6 +4,7 @@
 #include "copy/cluster/capabilities.h"
 #include "copy/cluster/capture.h"
 #include "copy/cluster/default_access.h"
+#include "copy/cluster/foreign_values.h"
 #include "copy/cluster/protection.h"
 #include "copy/restore/restore.h"
 #include "gen/alter_client_quotas_request.h"
@@ -134,7 +135,8 @@ enum copy_result restore_change_quota(struct brokers *brokers,
     struct alter_client_quotas_request_op_data operation = {
         quota->key, quota->value, .remove = change == RESTORE_QUOTA_DELETE};
     struct alter_client_quotas_request_entry_data entry = {.ops.items = &operation, .ops.count = 1};
-    struct alter_client_quotas_request request = {.entries.items = &entry, .entries.count = 1};
+    struct alter_client_quotas_request request = {
+        .entries.items = &entry, .entries.count = 1, .validate_only = brokers->only_validates};
     BACKUP_ARRAY(&brokers->talk.arena, entry.entity.items, quota->entity.count);
     backup_foreach (part, quota->entity)
         entry.entity.items[entry.entity.count++] = (struct alter_client_quotas_request_entity_data){
@@ -142,9 +144,10 @@ enum copy_result restore_change_quota(struct brokers *brokers,
     const struct alter_client_quotas_response *response =
         brokers_ask(brokers, -1, &wire_alter_client_quotas_request, &request, 1);
     if (response == NULL || response->entries.count != 1) return COPY_RETRY;
+    struct view text = foreign_values_describe_quota(&brokers->talk.arena, quota);
     return brokers_check(brokers, response->entries.items->error_code,
                          response->entries.items->error_message,
-                         "set the quota %.*s (--skip quotas leaves all out)", VIEW_ARG(quota->key));
+                         "change %.*s (--skip quotas leaves all out)", VIEW_ARG(text));
 }
 
 enum copy_result restore_quotas(void *context)
