@@ -49,6 +49,12 @@ enum kafka_error classic_identify(const struct classic_group *group,
     return error;
 }
 
+bool classic_is_current(const struct classic_member *member, int32_t generation)
+{
+    return generation == member->base.group->epoch ||
+           (member->base.epoch > 0 && generation == member->base.epoch);
+}
+
 enum kafka_error classic_group_heartbeat(struct classic_group *group,
                                          const struct group_heartbeat *in)
 {
@@ -56,7 +62,7 @@ enum kafka_error classic_group_heartbeat(struct classic_group *group,
     check_invariants(group);
     enum kafka_error error = classic_identify(group, in->member_id, in->instance_id, &member);
     if (error != KAFKA_NONE) return error;
-    if (in->generation != group->base.epoch) return KAFKA_ILLEGAL_GENERATION;
+    if (!classic_is_current(member, in->generation)) return KAFKA_ILLEGAL_GENERATION;
     group_member_extend_session(&member->base, in->arrived_ms, member->session_ms);
     return group->state == CLASSIC_PREPARING ? KAFKA_REBALANCE_IN_PROGRESS : KAFKA_NONE;
 }
@@ -192,7 +198,7 @@ static enum kafka_error check_commit(struct group *base,
         return in->transactional ? KAFKA_NONE : KAFKA_UNKNOWN_MEMBER_ID;
     enum kafka_error error = classic_identify(group, in->member_id, in->instance_id, &member);
     if (error != KAFKA_NONE) return error;
-    if (in->generation != base->epoch) return KAFKA_ILLEGAL_GENERATION;
+    if (!classic_is_current(member, in->generation)) return KAFKA_ILLEGAL_GENERATION;
     if (in->transactional) return KAFKA_NONE;
     if (group->state == CLASSIC_COMPLETING) return KAFKA_REBALANCE_IN_PROGRESS;
     /* A commit counts as a heartbeat. */

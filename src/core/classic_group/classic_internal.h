@@ -126,6 +126,10 @@ MUST_USE enum kafka_error classic_identify(const struct classic_group *group,
                                            struct view id,
                                            struct view instance,
                                            struct classic_member **out);
+/* From a downgrade until the next generation, a member keeps its epoch of the consumer group in
+ * base.epoch. It still owns its partitions, and ILLEGAL_GENERATION would tell it that they are
+ * lost. If that surprises Java's cooperative consumer while it rejoins, some get no new owner. */
+bool classic_is_current(const struct classic_member *member, int32_t generation);
 
 /* ---- classic_member.c */
 /* Not in the group yet. NULL: no memory. */

@@ -131,6 +131,7 @@ static void generation_begin(struct classic_group *group)
         struct classic_member *member = classic_member_at(link);
         struct group_wait *wait = member->join;
         member->is_new = false;
+        member->base.epoch = -1;
         if (!member->sync_pending) group->syncs_pending++;
         member->sync_pending = true;
         if (wait != NULL) {

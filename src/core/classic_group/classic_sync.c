@@ -55,7 +55,7 @@ static enum kafka_error sync_check(const struct classic_group *group,
 {
     enum kafka_error error = classic_identify(group, in->member_id, in->group_instance_id, member);
     if (error != KAFKA_NONE) return error;
-    if (in->generation_id != group->base.epoch) return KAFKA_ILLEGAL_GENERATION;
+    if (!classic_is_current(*member, in->generation_id)) return KAFKA_ILLEGAL_GENERATION;
     if (!in->protocol_type.null && !view_equal(in->protocol_type, group->base.protocol_type))
         return KAFKA_INCONSISTENT_GROUP_PROTOCOL;
     /* After a downgrade, a member may name the protocol that the consumer group gave it. */

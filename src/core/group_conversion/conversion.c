@@ -85,6 +85,7 @@ static bool read_member(const struct classic_member *member,
         .session_ms = member->session_ms,
         .rebalance_ms = member->base.rebalance_ms,
     };
+    if (member->base.epoch > 0) epoch = member->base.epoch; /* See classic_is_current(). */
     out->id = member->base.id;
     out->current = (struct consumer_current){.epoch = epoch, .previous = epoch};
     out->metadata = *(const consumer_metadata *)consumer_group_type.records[ENGINE_MEMBER].initial;
@@ -214,15 +215,16 @@ static bool upgrade(const struct group *classic, struct step *step, struct consu
 
 /* ---- consumer to classic --------------------------------------------------------------------- */
 
-/* The group's record has only the selected protocol of each member. */
-struct listed_protocols {
+/* The group's record has only the selected protocol of each member, and no member's epoch. */
+struct unrecorded {
     struct view member_id;
+    int32_t epoch;
     struct join_group_request request;
 };
 
 struct downgrade_followup {
     struct group_followup base;
-    struct listed_protocols *listed;
+    struct unrecorded *unrecorded;
     uint32_t member_count;
     struct groups *groups;
     struct view group_id, member_id;
@@ -249,11 +251,13 @@ static enum groups_result downgrade_applied(struct group_followup *followup,
         return result;
     }
     struct group *group = groups_find(f->groups, f->group_id);
-    /* Until a member rejoins, its protocols decide who else may join. */
-    for (uint32_t i = 0; i < f->member_count; i++)
-        (void)!classic_member_set_protocols(
-            classic_member_of(group_find_member(group, f->listed[i].member_id)),
-            &f->listed[i].request);
+    for (uint32_t i = 0; i < f->member_count; i++) {
+        const struct unrecorded *kept = &f->unrecorded[i];
+        struct group_member *member = group_find_member(group, kept->member_id);
+        member->epoch = kept->epoch;
+        /* Until a member rejoins, its protocols decide who else may join. */
+        (void)!classic_member_set_protocols(classic_member_of(member), &kept->request);
+    }
     list_foreach (link, &group->member_list)
         classic_member_renew(classic_member_at(link));
     if (f->wait != NULL)
@@ -293,7 +297,9 @@ static bool downgrade_member(struct classic_group *draft,
         .session_ms = classic->session_timeout_ms,
         .rebalance_ms = metadata->rebalance_timeout_ms,
     };
-    return !spec.assignment.null && classic_member_add(draft, &spec) != NULL;
+    struct classic_member *member = spec.assignment.null ? NULL : classic_member_add(draft, &spec);
+    if (member != NULL) member->base.epoch = owner->base.epoch;
+    return member != NULL;
 }
 
 static bool build_classic(struct classic_group *draft,
@@ -317,10 +323,10 @@ static bool build_classic(struct classic_group *draft,
 }
 
 /* Failure to allocate is in arena->failed. */
-static struct listed_protocols *list_protocols(const struct group *draft, struct arena *arena)
+static struct unrecorded *list_unrecorded(const struct group *draft, struct arena *arena)
 {
-    struct listed_protocols *all = group_array(arena, draft->members.count, sizeof(*all));
-    struct listed_protocols *next = all;
+    struct unrecorded *all = group_array(arena, draft->members.count, sizeof(*all));
+    struct unrecorded *next = all;
     list_foreach (link, &draft->member_list) {
         const struct classic_member *member = classic_member_at(link);
         classic_protocol *items = group_array(arena, member->protocols->count, sizeof(*items));
@@ -329,9 +335,9 @@ static struct listed_protocols *list_protocols(const struct group *draft, struct
             items[i] = (classic_protocol){
                 .name = arena_copy(arena, member->protocols->items[i].name),
                 .metadata = arena_copy(arena, member->protocols->items[i].metadata)};
-        *next++ = (struct listed_protocols){
-            arena_copy(arena, member->base.id), .request.protocols.items = items,
-            .request.protocols.count = (int32_t)member->protocols->count};
+        *next++ = (struct unrecorded){arena_copy(arena, member->base.id), member->base.epoch,
+                                      .request.protocols.items = items,
+                                      .request.protocols.count = (int32_t)member->protocols->count};
     }
     return all;
 }
@@ -368,7 +374,7 @@ bool conversion_downgrade(struct consumer_group *group,
         !classic_record_put(classic_group_of(draft), step, NULL))
         step->arena->failed = true;
     uint32_t member_count = draft->members.count;
-    struct listed_protocols *listed = list_protocols(draft, step->arena);
+    struct unrecorded *unrecorded = list_unrecorded(draft, step->arena);
     group_draft_free(draft);
     if (group_step_is_too_large(step)) { /* Otherwise no member could leave or expire any more. */
         step->record_count = 0;
@@ -377,7 +383,7 @@ bool conversion_downgrade(struct consumer_group *group,
     }
     *followup = (struct downgrade_followup){
         .base = {downgrade_applied, downgrade_failed, .converts = base},
-        .listed = listed,
+        .unrecorded = unrecorded,
         .member_count = member_count,
         .groups = base->groups,
         .group_id = base->id, /* The group is converted in place. */

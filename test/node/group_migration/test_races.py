@@ -7,7 +7,7 @@ from dohle import Node, until
 from kmsg import Connection
 from topic_client import ask, create, wait_until_applied
 
-UNKNOWN_MEMBER_ID, INCONSISTENT_GROUP_PROTOCOL, REBALANCE_IN_PROGRESS = 25, 23, 27
+ILLEGAL_GENERATION, INCONSISTENT_GROUP_PROTOCOL, UNKNOWN_MEMBER_ID, REBALANCE_IN_PROGRESS = 22, 23, 25, 27
 STICKY, ALL, HOUR_MS = "cooperative-sticky", [0, 1, 2, 3], 3600000
 SETTINGS = {"offsets.topic.num.partitions": 1, "group.consumer.assignment.interval.ms": 0, "group.initial.rebalance.delay.ms": 0}
 NULL = struct.pack(">i", -1)
@@ -74,6 +74,11 @@ class Classic:
 
     def heartbeat(self):
         return self.group.ask("Heartbeat", 4, GenerationId=self.generation, MemberId=self.id, GroupInstanceId=self.instance)["ErrorCode"]
+
+    def commit(self):
+        response = self.group.ask("OffsetCommit", 8, GenerationIdOrMemberEpoch=self.generation, MemberId=self.id, GroupInstanceId=self.instance,
+                                  Topics=[{"Name": self.group.name, "Partitions": [{"PartitionIndex": 0, "CommittedOffset": 1}]}])
+        return response["Topics"][0]["Partitions"][0]["ErrorCode"]
 
 
 @pytest.fixture(scope="module")
@@ -148,6 +153,31 @@ def test_sync_after_a_downgrade_names_the_protocol_of_the_consumer_group(group):
     member = Classic(group, "range", STICKY).join()
     group.heartbeat(-1)
     assert (member.protocol, member.sync()["ErrorCode"]) == ("range", REBALANCE_IN_PROGRESS)
+
+
+def behind_after_a_downgrade(group):
+    """The member owns all partitions, in an earlier epoch than the group's."""
+    owner = Classic(group, STICKY).join()
+    owner.sync({owner: ALL})
+    group.join()
+    group.heartbeat(-1)
+    return owner
+
+
+@pytest.mark.parametrize("upgrades_again", [False, True])
+def test_downgrade_makes_no_member_lose_its_partitions(group, upgrades_again):
+    owner = behind_after_a_downgrade(group)
+    if upgrades_again:
+        assert granted(group.join()) == []
+    assert (owner.heartbeat(), owner.sync()["ErrorCode"], owner.commit()) == (REBALANCE_IN_PROGRESS, REBALANCE_IN_PROGRESS, 0)
+
+
+def test_epoch_from_before_a_downgrade_ends_with_the_next_generation(group):
+    owner = behind_after_a_downgrade(group)
+    earlier = owner.generation
+    owner.join(ALL).sync({owner: ALL})
+    owner.generation = earlier
+    assert (owner.heartbeat(), owner.sync()["ErrorCode"], owner.commit()) == (ILLEGAL_GENERATION,) * 3
 
 
 def test_partition_that_is_being_revoked_moves_when_its_owner_has_rejoined(group):
