@@ -31,12 +31,14 @@ struct seal {
     bool create; /* The segment is empty and has no file: the log's offsets jumped. */
 };
 
-/* Until the log has created its directory, one of that name may belong to a deleted topic. */
+/* Until the log has created its directory, one of that name may belong to a deleted topic. The
+ * first write after an empty segment repeats a seal that was skipped. */
 static void seal_begin(struct log_work *work)
 {
     struct seal *seal = container_of(work, struct seal, work);
-    seal->skip = !work->log->has_dir;
     seal->create = seal->segment->size_bytes == 0 && !seal->segment->has_file;
+    seal->skip =
+        !work->log->has_dir || (seal->create && log_unflushed_predecessor(seal->segment) != NULL);
 }
 
 static int64_t seal_run(struct io *io, void *argument)
@@ -93,10 +95,10 @@ static void seal_finish(struct log_work *work, int64_t result)
         segment_snapshot_free(logs->mem, segment);
         log_names_dirty(log);
         log_seal_if_synced(segment);
-        if (seal->create) log_writes_submit(log);
     } else if (!seal->skip) { /* It stays unsealed; the next checkpoint or sweep tries again. */
         log_error(log, result, "write the indexes of", segment_path(segment).text);
     }
+    if (seal->create && (result == 0 || seal->skip)) log_writes_submit(log);
     mem_put(logs->mem, seal, sizeof(*seal));
     log_notify(log, LOG_EVENT_READY);
 }

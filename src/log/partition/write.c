@@ -226,14 +226,12 @@ static void write_submit(struct log_write *write)
              write->at_bytes);
 }
 
-/* A segment is first written after its predecessor is flushed, so a power failure cannot leave a
- * gap between them. Returns the predecessor that the write must wait for, or NULL. */
-static struct segment *unflushed_predecessor(const struct log_write *write)
+struct segment *log_unflushed_predecessor(const struct segment *segment)
 {
-    const struct log *log = write->log;
-    if (write->segment->has_file) return NULL;
-    uint32_t at = log_segment_floor(log, write->segment->base);
-    assert(log->segments[at] == write->segment);
+    const struct log *log = segment->log;
+    if (segment->has_file) return NULL;
+    uint32_t at = log_segment_floor(log, segment->base);
+    assert(log->segments[at] == segment);
     while (at > 0 && log->segments[at - 1]->size_bytes == 0)
         at--;
     struct segment *previous = at == 0 ? NULL : log->segments[at - 1];
@@ -274,7 +272,7 @@ void log_writes_submit(struct log *log)
     if (write->in_flight) return;
     if (log_job_is_running(log, LOG_JOB_STORE_STATE) && log_unaccepted_is_unstored(log))
         return; /* The end of that job submits. */
-    struct segment *previous = unflushed_predecessor(write);
+    struct segment *previous = log_unflushed_predecessor(write->segment);
     if (previous != NULL)
         log_segment_flush(previous); /* Its completion submits the write. */
     else if (!write_awaits_empty_segment(write))

@@ -44,6 +44,10 @@ void log_write_put(struct log_write *write,
                    struct iovec piece,
                    int64_t offset_end);
 
+/* A segment gets its file after its predecessor is flushed, so a power failure cannot leave a gap
+ * between them. Returns the predecessor that it must wait for, or NULL. */
+struct segment *log_unflushed_predecessor(const struct segment *segment);
+
 /* Start the log's first write if nothing prevents it; start those of all ready logs. */
 void log_writes_submit(struct log *log);
 void logs_submit_writes(struct logs *logs);

@@ -270,7 +270,10 @@ static int truncation_run_files(struct truncation *job, struct scan *scan)
     if (error == 0) error = disk_replace(io, dir.text, CHECKPOINT_EPOCHS, sink_view(&job->epochs));
     if (error < 0 || !(job->restart || job->gap)) return error;
     /* Only the name of an empty segment can say where the log ends. */
-    return segment_create_empty(io, log, job->restart ? job->offset : job->cut_end);
+    error = segment_create_empty(io, log, job->restart ? job->offset : job->cut_end);
+    if (error < 0 || job->restart) return error;
+    /* Without an index, recovery would take the segment for one whose first batch is lost. */
+    return disk_write_synced(io, truncation_path(job, job->cut_end, ".index").text, VIEW_EMPTY);
 }
 
 static int truncation_restore(struct truncation *job, struct io *io)
