@@ -89,22 +89,41 @@ static void test_jump_creates_no_file_before_the_sync(void **state)
 }
 
 /* Another replica may have records in the gap, which this one would never fetch. */
-static void test_crash_that_loses_a_jump_leaves_no_gap(void **state)
+static void crash_during_jump(struct jobs *jobs, uint32_t written_bytes)
 {
-    struct jobs *jobs = *state;
+    static const char path[] = "/tmp/d/t-0/00000000003000000002.log";
     jobs_fill(jobs, 2);
     jobs_commit(jobs);
-    sim_node_fault(jobs->node, &(struct sim_fault){.calls = SIM_CALL_WRITE,
-                                                   .under = "/tmp/d/t-0/00000000003000000002.log",
-                                                   .for_good = true,
-                                                   .error = -ENOSPC});
-    jobs_append(jobs, (struct entry){.gap = FAR});
-    jobs_await(jobs, jobs->log->directory->full);
+    struct buf *batch = jobs_batch(jobs, &(struct entry){.count = 1, .gap = FAR});
+    batch_stamp(batch->data, FAR + 2, 0);
+    assert_int_equal(disk_write_synced(jobs->rig->io, path, view_of(batch->data, written_bytes)),
+                     0);
+    buf_release(batch);
     jobs_crash_and_start(jobs, SIM_CRASH_KILL, 0);
     assert_int_equal(log_end_assigned(jobs->log), 2);
-    assert_false(log_recovered(jobs->log)->set_aside);
     jobs_fill(jobs, 1);
     jobs_check(jobs);
+}
+
+static void test_lost_batch_leaves_no_gap(void **state)
+{
+    crash_during_jump(*state, 0);
+}
+
+static void test_torn_batch_leaves_no_gap(void **state)
+{
+    crash_during_jump(*state, BATCH_HEADER_BYTES + 1);
+}
+
+static void test_gap_of_a_truncation_survives_a_move(void **state)
+{
+    struct jobs *jobs = *state;
+    jobs_fill(jobs, 1);
+    int64_t offset = jobs_append(jobs, (struct entry){.gap = 10});
+    jobs_change(jobs, log_truncate, offset);
+    jobs_move(jobs);
+    jobs_crash_and_start(jobs, SIM_CRASH_WORST, 0);
+    assert_int_equal(log_end_assigned(jobs->log), offset);
 }
 
 static void test_jump_inside_one_append(void **state)
@@ -152,7 +171,9 @@ int main(void)
         TEST(test_jump_on_full_disk),
         TEST(test_jump_waits_for_sync),
         TEST(test_jump_creates_no_file_before_the_sync),
-        TEST(test_crash_that_loses_a_jump_leaves_no_gap),
+        TEST(test_lost_batch_leaves_no_gap),
+        TEST(test_torn_batch_leaves_no_gap),
+        TEST(test_gap_of_a_truncation_survives_a_move),
         TEST(test_jump_inside_one_append),
         cmocka_unit_test(test_jump_without_memory),
     };

@@ -292,6 +292,13 @@ MUST_USE int load_check_segment_end(struct load *load,
                                     const struct segment *segment,
                                     int64_t next_base);
 
+/* load_holes.c: after that check of the segment at index `at`. A roll at a gap creates a segment
+ * above the log end offset, and a crash can lose its batch. This then sets `seen.stop` before the
+ * gap, as for a torn write: another replica may have records there, which this one would never
+ * fetch. A gap stays if it is known to be durable, or if the next segment has an index, as after a
+ * truncation or a move. */
+MUST_USE int load_stop_at_unwritten_gap(struct load *load, uint32_t at);
+
 /* load_remote.c, once the log end offset is known: set log->verified. */
 MUST_USE int load_verified_end(struct load *load);
 

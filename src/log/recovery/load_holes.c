@@ -7,6 +7,7 @@
  * format/gap_evidence.h decides whether the gap is a loss. The scrubber finds the other holes.
  * Recovery rebuilds a segment's indexes, so it first checks whether they name missing records. */
 #include "base/bytes.h"
+#include "log/recovery/invalid_tail.h"
 #include "log/recovery/load.h"
 
 #define COMPLETE_MAX 4U
@@ -154,5 +155,48 @@ int load_check_segment_end(struct load *load, const struct segment *segment, int
     load->shortened.end = gap.end;
     load->seen.lacks_segments = true;
     load_note_lacking(load, gap);
+    return 0;
+}
+
+/* 1: it is empty, or has only a part of its first batch; 0: neither; or -errno. */
+static int is_unwritten(struct load *load, const struct segment *segment)
+{
+    struct io_file *file = NULL;
+    if (segment->size_bytes == 0) return 1;
+    int result = load_open_file(load, segment->base, IO_OPEN_READ, &file);
+    if (result < 0) return result;
+    scan_seek(&load->scan, file, 0, segment->size_bytes);
+    result = invalid_tail_is_incomplete(&load->scan, segment->base);
+    if (result > 0) {
+        scan_seek(&load->scan, file, 0, segment->size_bytes);
+        int found = invalid_tail_has_records(&load->scan);
+        result = found < 0 ? found : !found;
+    }
+    load_close_file(load, file);
+    return disk_is_unreadable(result) ? 0 : result;
+}
+
+int load_stop_at_unwritten_gap(struct load *load, uint32_t at)
+{
+    const struct log *log = load->log;
+    struct log_evidence *seen = &load->seen;
+    int64_t known_end = MAX(MAX(log_plan_flushed_end(seen), seen->watermark),
+                            MAX(seen->checkpoint_start, seen->cleaner));
+    struct offset_span gap = {seen->end, log->segments[at + 1]->base};
+    struct gap_evidence evidence = {.held = load->stored.held};
+    if (seen->history < LOG_AFTER_CRASH || seen->after_other_server || gap.start >= gap.end ||
+        gap.start < known_end || seen->lacks_segments || gap_lost_offsets(&evidence, gap).end > 0 ||
+        (load_base_at(load, gap.end)->kinds & LOAD_OFFSETS) != 0)
+        return 0;
+    for (uint32_t i = at + 1; i < log->segment_count; i++) {
+        int result = is_unwritten(load, log->segments[i]);
+        if (result <= 0) return result;
+    }
+    seen->stop = (struct log_obstacle){.kind = LOG_OBSTACLE_INVALID,
+                                       .segment = log->segments[at]->base,
+                                       .at_bytes = log->segments[at]->size_bytes,
+                                       .start = seen->end,
+                                       .end = INT64_MAX,
+                                       .tail = INVALID_TAIL_INCOMPLETE};
     return 0;
 }

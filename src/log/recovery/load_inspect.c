@@ -88,33 +88,6 @@ static bool stores_state(const struct load *load, load_boundary *at_boundary)
     return at_boundary != NULL && !load->replay.may_lack_transaction;
 }
 
-/* A roll at a gap creates a segment above the log end offset, and a crash can lose its batch. The
- * gap then ends the log like a torn write, because another replica may have records there, which
- * this one would never fetch. A gap stays if it is known to be durable, or if the segment has an
- * index, as one that a truncation has created. */
-static bool stop_at_unwritten_gap(struct load *load, uint32_t at)
-{
-    const struct log *log = load->log;
-    struct log_evidence *seen = &load->seen;
-    int64_t known_end = MAX(MAX(log_plan_flushed_end(seen), seen->watermark),
-                            MAX(seen->checkpoint_start, seen->cleaner));
-    struct offset_span gap = {seen->end, log->segments[at + 1]->base};
-    struct gap_evidence evidence = {.held = load->stored.held};
-    if (seen->history < LOG_AFTER_CRASH || seen->after_other_server || gap.start >= gap.end ||
-        gap.start < known_end || seen->lacks_segments || gap_lost_offsets(&evidence, gap).end > 0)
-        return false;
-    if ((load_base_at(load, gap.end)->kinds & LOAD_OFFSETS) != 0) return false;
-    for (uint32_t i = at + 1; i < log->segment_count; i++)
-        if (log->segments[i]->size_bytes > 0) return false;
-    seen->stop = (struct log_obstacle){.kind = LOG_OBSTACLE_INVALID,
-                                       .segment = log->segments[at]->base,
-                                       .at_bytes = log->segments[at]->size_bytes,
-                                       .start = seen->end,
-                                       .end = INT64_MAX,
-                                       .tail = INVALID_TAIL_INCOMPLETE};
-    return true;
-}
-
 static int recover_segments(struct load *load, load_boundary *at_boundary)
 {
     struct log *log = load->log;
@@ -135,7 +108,8 @@ static int recover_segments(struct load *load, load_boundary *at_boundary)
         error = load_segment_recover(load, segment);
         if (error < 0 || load->seen.stop.kind != LOG_OBSTACLE_NONE) return error;
         error = load_check_segment_end(load, segment, next_base);
-        if (error < 0 || stop_at_unwritten_gap(load, at)) return error;
+        if (error == 0) error = load_stop_at_unwritten_gap(load, at);
+        if (error < 0 || load->seen.stop.kind != LOG_OBSTACLE_NONE) return error;
         if (stores_state(load, at_boundary)) error = at_boundary(load, segment, next_base);
         segment->sealed = true;
         index_unload(load->mem, &segment->offsets);

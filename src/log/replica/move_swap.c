@@ -29,7 +29,7 @@ struct move_paths {
     struct disk_path from, aside; /* The log's directory, and its -delete name. */
     struct disk_path copy, to;    /* The -future directory, and its final name. */
     struct disk_path from_directory, to_directory;
-    struct disk_path segment;        /* An active segment without a file; otherwise empty. */
+    struct disk_path segment, index; /* An active segment without a file; otherwise empty. */
     struct disk_path snapshot;       /* Of the producers. */
     struct disk_path aborted;        /* The active segment's transaction index. */
     struct dir_name_text marker;     /* The log's creation marker, if it has one. */
@@ -61,8 +61,9 @@ static void paths_fill(struct move_paths *paths, struct log_move *move)
     paths->snapshot = log_path(future, names_segment_file(log->end, ".snapshot").text);
     const struct segment *active = log_active(future);
     paths->aborted = log_path(future, names_segment_file(active->base, ".txnindex").text);
-    if (!active->has_file)
-        paths->segment = log_path(future, names_segment_file(active->base, ".log").text);
+    if (active->has_file) return;
+    paths->segment = log_path(future, names_segment_file(active->base, ".log").text);
+    paths->index = log_path(future, names_segment_file(active->base, ".index").text);
 }
 
 static void swap_retry(struct log_move *move, enum log_move_state state)
@@ -100,6 +101,8 @@ static int64_t prepare_run(struct io *io, void *argument)
     if (error == 0) error = purge.error;
     if (error == 0 && paths->segment.text[0] != '\0')
         error = disk_write_synced(io, paths->segment.text, VIEW_EMPTY);
+    if (error == 0 && paths->index.text[0] != '\0') /* It makes recovery keep a gap before it. */
+        error = disk_write_synced(io, paths->index.text, VIEW_EMPTY);
     if (error == 0 && move->aborted.count > 0) { /* A snapshot says that this index is complete. */
         error = index_store(io, paths->aborted.text, &move->aborted);
         if (error == 0) error = io_disk_sync_dir(io, paths->copy.text);
