@@ -31,9 +31,18 @@ static int64_t stored_watermark(const struct log *log)
     return cuts_committed ? MIN(watermark, log->truncation.recovery_cap) : watermark;
 }
 
+/* A shutdown can come between the acceptance of a lost directory and the creation of the new one.
+ * With this line, the next start finds the partition lost again and still knows its offsets. */
+static int64_t unstored_next_offset(const struct log *log)
+{
+    int64_t offset = log_unaccepted_next_offset(log);
+    return log->logs->stopping && offset > 0 ? offset : -1;
+}
+
 int64_t log_checkpoint_value(const struct log *log, enum checkpoint_kind kind)
 {
-    if (!log->has_dir || log->kind == LOG_KIND_METADATA) return -1;
+    if (log->kind == LOG_KIND_METADATA) return -1;
+    if (!log->has_dir) return kind == CHECKPOINT_OF_RECOVERY ? unstored_next_offset(log) : -1;
     switch (kind) {
     case CHECKPOINT_OF_RECOVERY:
         return MAX(log_recovery_point(log), log_unaccepted_recovery_point(log));

@@ -1,6 +1,7 @@
 /* loss_test.c - what a log knows about its lost records after a restart or a truncation. */
 #include "log/format/sync_marker.h"
 #include "log/log_repair.h"
+#include "log/log_unaccepted.h"
 #include "test/storage/rig/damage.h"
 
 #define RECOVERY_POINTS "recovery-point-offset-checkpoint"
@@ -98,6 +99,22 @@ static void enabling_compaction_does_not_explain_a_confirmed_gap(void **state)
     rig->config.cleanup_compact = true;
     log_configure(log, &rig->config);
     assert_int_equal(log_require_complete(log), LOG_E_DAMAGED);
+}
+
+/* ---- a lost directory ------------------------------------------------------------------------ */
+
+static void a_shutdown_right_after_an_accepted_loss_keeps_the_lost_offsets(void **state)
+{
+    struct rig *rig = *state;
+    (void)fill(rig, 5);
+    rig_stop(rig);
+    rig_remove(rig->io, disk_join(rig->dir, "t-0").text);
+    rig_start(rig);
+    logs_forget_missing(rig->logs, VIEW("t"), 0);
+    log_unaccepted_skip_to(rig_log(rig), 5);
+    rig_stop(rig);
+    rig_start(rig);
+    assert_int_equal(logs_survey_missing(rig->logs, VIEW("t"), 0).known_end, 5);
 }
 
 /* ---- a log that recovery has emptied --------------------------------------------------------- */
@@ -736,6 +753,7 @@ int main(void)
         TEST(the_indexes_show_that_a_compacted_segment_was_emptied),
         TEST(the_indexes_show_that_a_compacted_segment_was_shortened),
         TEST(a_segment_that_compaction_has_emptied_is_no_loss),
+        TEST(a_shutdown_right_after_an_accepted_loss_keeps_the_lost_offsets),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
