@@ -1,6 +1,7 @@
 /* avro_decode.c - Avro's binary encoding to JSON.
  *
- * Every value adds to the output, so the limit on the output also bounds the work. */
+ * Every value adds to the output, or to the count of those that are only checked. So the limit on
+ * the output also bounds the work. */
 #include <math.h>
 #include <stdlib.h>
 
@@ -12,6 +13,8 @@ struct decoder {
     struct reader in;
     struct out *out;
     int depth;
+    bool skips; /* The current value is checked, but not written. */
+    size_t skipped_count;
 };
 
 static bool decode(struct decoder *d, const struct avro_node *node, const struct json_path *path);
@@ -26,6 +29,21 @@ static struct view take(struct decoder *d, int64_t size)
 {
     const uint8_t *data = reader_take(&d->in, size < 0 ? SIZE_MAX : (size_t)size);
     return d->in.fault == READER_OK ? view_of(data, (uint32_t)size) : VIEW_EMPTY;
+}
+
+static void put_char(struct decoder *d, char c)
+{
+    if (!d->skips) out_char(d->out, c);
+}
+
+static void put_text(struct decoder *d, const char *text)
+{
+    if (!d->skips) out_text(d->out, text);
+}
+
+static void put_quoted(struct decoder *d, struct view text)
+{
+    if (!d->skips) out_quoted(d->out, text);
 }
 
 static void write_real(struct out *out, double value, bool single)
@@ -55,7 +73,7 @@ static void decode_real(struct decoder *d, bool single)
         uint64_t bits = __builtin_bswap64(reader_be64(&d->in));
         memcpy(&wide, &bits, sizeof(wide));
     }
-    write_real(d->out, wide, single);
+    if (!d->skips) write_real(d->out, wide, single);
 }
 
 static bool decode_integer(struct decoder *d,
@@ -64,10 +82,10 @@ static bool decode_integer(struct decoder *d,
 {
     char text[LOGICAL_TEXT_BYTES];
     int64_t number = reader_varlong(&d->in);
-    const struct logical_time *time = d->job->readable ? serde_avro_time(node) : NULL;
+    const struct logical_time *time = d->job->readable && !d->skips ? serde_avro_time(node) : NULL;
     if (time != NULL && logical_format_time(time, number, text))
-        out_quoted(d->out, view_of_string(text));
-    else
+        put_quoted(d, view_of_string(text));
+    else if (!d->skips)
         out_format(d->out, "%lld", (long long)number);
     return node->kind == AVRO_LONG || number == (int32_t)number ||
            fail(d, path, "an int is out of range");
@@ -94,12 +112,13 @@ static bool decode_bytes(struct decoder *d, const struct avro_node *node)
     struct view bytes = take(d, node->kind == AVRO_FIXED        ? node->size_bytes
                                 : avro_has_length(d->job, node) ? reader_varlong(&d->in)
                                                                 : (int64_t)reader_left(&d->in));
+    if (d->skips) return true;
     char text[LOGICAL_TEXT_BYTES];
     struct avro_decimal decimal = serde_avro_decimal(node);
     if (decimal.precision == 0 || bytes.size > LOGICAL_DECIMAL_BYTES)
         write_bytes(d->out, bytes);
     else if (logical_format_decimal(bytes, decimal.scale, text))
-        out_text(d->out, text);
+        put_text(d, text);
     else
         return fail(d, NULL, "out of memory");
     return true;
@@ -108,7 +127,7 @@ static bool decode_bytes(struct decoder *d, const struct avro_node *node)
 static bool decode_string(struct decoder *d, const struct json_path *path)
 {
     struct view text = take(d, reader_varlong(&d->in));
-    out_quoted(d->out, text);
+    put_quoted(d, text);
     return utf8_is_valid(text) || fail(d, path, "a string is not UTF-8");
 }
 
@@ -116,16 +135,19 @@ static bool decode_record(struct decoder *d,
                           const struct avro_node *node,
                           const struct json_path *path)
 {
-    out_char(d->out, '{');
-    for (size_t i = 0; i < node->members.count; i++) {
+    bool skips = d->skips;
+    put_char(d, '{');
+    for (size_t i = 0, written = 0; i < node->members.count; i++) {
         const struct avro_field *field = node->members.items[i];
-        if (i > 0) out_char(d->out, ',');
-        out_quoted(d->out, field->name);
-        out_char(d->out, ':');
+        d->skips = skips || (d->depth == 1 && !serde_needs_field(d->job, field->name));
+        if (!d->skips && written++ > 0) put_char(d, ',');
+        put_quoted(d, field->name);
+        put_char(d, ':');
         if (!decode(d, field->type, &(struct json_path){path, (const char *)field->name.data, 0}))
             return false;
     }
-    out_char(d->out, '}');
+    d->skips = skips;
+    put_char(d, '}');
     return true;
 }
 
@@ -136,19 +158,19 @@ static bool decode_blocks(struct decoder *d,
 {
     bool map = node->kind == AVRO_MAP;
     struct json_path item = {.parent = path};
-    out_char(d->out, map ? '{' : '[');
+    put_char(d, map ? '{' : '[');
     for (int64_t count = reader_varlong(&d->in); count != 0; count = reader_varlong(&d->in)) {
         uint64_t left = count < 0 ? 0 - (uint64_t)count : (uint64_t)count;
         if (count < 0) (void)reader_varlong(&d->in);
         if (left > d->job->output_max_bytes) return fail(d, path, "the item count is too large");
         for (; left > 0; left--, item.index++) {
-            if (item.index > 0) out_char(d->out, ',');
+            if (item.index > 0) put_char(d, ',');
             if (map && !decode_string(d, &item)) return false;
-            if (map) out_char(d->out, ':');
+            if (map) put_char(d, ':');
             if (!decode(d, node->element, &item)) return false;
         }
     }
-    out_char(d->out, map ? '}' : ']');
+    put_char(d, map ? '}' : ']');
     return true;
 }
 
@@ -161,16 +183,16 @@ static bool decode_choice(struct decoder *d,
     if (index >= node->members.count)
         return fail(d, path, node->kind == AVRO_ENUM ? "no such symbol" : "no such union branch");
     if (node->kind == AVRO_ENUM) {
-        out_quoted(d->out, ((const struct value *)node->members.items[index])->text);
+        put_quoted(d, ((const struct value *)node->members.items[index])->text);
         return true;
     }
     const struct avro_node *chosen = avro_branch(node, index);
     if (avro_is_optional(node) || chosen->kind == AVRO_NULL) return decode(d, chosen, path);
-    out_char(d->out, '{');
-    out_quoted(d->out, chosen->name.full);
-    out_char(d->out, ':');
+    put_char(d, '{');
+    put_quoted(d, chosen->name.full);
+    put_char(d, ':');
     if (!decode(d, chosen, path)) return false;
-    out_char(d->out, '}');
+    put_char(d, '}');
     return true;
 }
 
@@ -182,7 +204,7 @@ static bool decode_value(struct decoder *d,
     switch (node->kind) {
     case AVRO_BOOLEAN:
         number = reader_u8(&d->in);
-        out_text(d->out, number == 1 ? "true" : "false");
+        put_text(d, number == 1 ? "true" : "false");
         return number <= 1 || fail(d, path, "a boolean is neither 0 nor 1");
     case AVRO_INT:
     case AVRO_LONG: return decode_integer(d, node, path);
@@ -196,14 +218,15 @@ static bool decode_value(struct decoder *d,
     case AVRO_MAP: return decode_blocks(d, node, path);
     case AVRO_ENUM:
     case AVRO_UNION: return decode_choice(d, node, path);
-    default: out_text(d->out, "null"); return true;
+    default: put_text(d, "null"); return true;
     }
 }
 
 static bool decode(struct decoder *d, const struct avro_node *node, const struct json_path *path)
 {
     if (d->out->failed) return fail(d, NULL, "out of memory");
-    if (d->out->size_bytes > d->job->output_max_bytes)
+    d->skipped_count += d->skips;
+    if (d->out->size_bytes + d->skipped_count > d->job->output_max_bytes)
         return serde_fail(d->job->error, "its JSON is larger than %zu bytes",
                           d->job->output_max_bytes);
     if (d->depth == SERDE_VALUE_DEPTH_MAX)

@@ -18,6 +18,19 @@ static struct view after(struct view bytes, uint32_t size)
     return view_of(bytes.data + size, bytes.size - size);
 }
 
+bool serde_has_id_prefix(struct view bytes)
+{
+    return prefix_id(bytes) != 0;
+}
+
+bool serde_needs_field(const struct serde_job *job, struct view name)
+{
+    struct view path = job->path;
+    return path.size == 0 ||
+           (name.size <= path.size && view_equal(name, view_of(path.data, name.size)) &&
+            (name.size == path.size || path.data[name.size] == '.'));
+}
+
 bool serde_is_schema_header(const struct serde_record *record, struct view name)
 {
     return view_is(name, record->is_key ? "__key_schema_id" : "__value_schema_id");
@@ -80,6 +93,7 @@ static const char *decode_job(const struct serde *serde,
         .message = choice->message,
         .framed = frame->place != SERDE_UNFRAMED,
         .readable = choice->readable,
+        .path = choice->path,
         .input = frame->payload,
         .output = json,
         .output_max_bytes = MIN(serde_output_limit(frame->payload), serde->decoded_max_bytes),
@@ -158,7 +172,8 @@ static bool readings_differ(const struct decoding *d)
  * Protobuf's fields have numbers, so the chosen schema may read them under its own names. */
 static void decode_beside_writer(struct decoding *d, struct serde_schema *writer)
 {
-    struct serde_choice chosen = *d->choice, own = {.schema = writer, .readable = chosen.readable};
+    struct serde_choice chosen = *d->choice;
+    struct serde_choice own = {.schema = writer, .readable = chosen.readable, .path = chosen.path};
     bool protobuf = writer->format == &serde_protobuf && chosen.schema->format == &serde_protobuf;
     serde_decode_frame(d->serde, &own, &d->frame, &d->other_json, &d->other);
     bool written = d->other.format != NULL;
@@ -261,7 +276,7 @@ void serde_decode(struct serde *serde,
             out->id = frame.id;
     } else if (frame.place != SERDE_UNFRAMED) {
         struct serde_choice named = {serde_schema_of(serde, record, &frame.id, &out->problem),
-                                     .readable = choice->readable};
+                                     .readable = choice->readable, .path = choice->path};
         out->id = frame.id;
         if (named.schema != NULL) serde_decode_frame(serde, &named, &frame, json, out);
         serde_schema_release(named.schema);

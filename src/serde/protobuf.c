@@ -163,7 +163,7 @@ static void discard(void *context, struct protobuf_text text)
 static enum fit fit_of(const struct serde_job *job, const struct protobuf_message *message)
 {
     char warning[PROTOBUF_ERROR_BYTES] = "";
-    struct protobuf_output output = {discard, NULL, job->output_max_bytes, warning, NULL};
+    struct protobuf_output output = {discard, NULL, job->output_max_bytes, .error = warning};
     if (!job->schema->protobuf->decode(job->schema->parsed, message, text_of(job->input), &output))
         return FIT_NONE;
     return warning[0] == '\0' ? FIT_EXACT : FIT_WITH_WARNING;
@@ -243,6 +243,11 @@ static void append_bytes(void *context, struct protobuf_text text)
     out_bytes(context, text.data, text.size);
 }
 
+static bool needs_field(const void *job, struct protobuf_text name)
+{
+    return serde_needs_field(job, view_of(name.data, (uint32_t)name.size));
+}
+
 static bool decode(const struct serde_job *job)
 {
     const struct serde_schema *schema = job->schema;
@@ -250,8 +255,13 @@ static bool decode(const struct serde_job *job)
     if (message == NULL) return false;
     (void)snprintf(job->name, SERDE_TEXT_BYTES, "%s",
                    schema->protobuf->name(schema->parsed, message));
-    struct protobuf_output output = {append_json, job->output, job->output_max_bytes,
-                                     job->error->text, job->readable ? format_decimal : NULL};
+    struct protobuf_output output = {append_json,
+                                     job->output,
+                                     job->output_max_bytes,
+                                     job->error->text,
+                                     job->readable ? format_decimal : NULL,
+                                     needs_field,
+                                     job};
     return schema->protobuf->decode(schema->parsed, message, text_of(job->input), &output);
 }
 
@@ -259,7 +269,7 @@ static bool encode(const struct serde_job *job)
 {
     const struct protobuf_message *message = find_message(job->schema, job->message, job->error);
     struct protobuf_output output = {append_bytes, job->output, job->output_max_bytes,
-                                     job->error->text, NULL};
+                                     .error = job->error->text};
     return message != NULL &&
            job->schema->protobuf->encode(job->schema->parsed, message, job->tree, &output);
 }

@@ -27,6 +27,9 @@ struct protobuf_output {
     char *error; /* After success, empty or a warning. */
     /* Not NULL: decimals and dates are printed for people. `out` has PROTOBUF_DECIMAL_BYTES. */
     bool (*format_decimal)(struct protobuf_text unscaled, int32_t scale, char *out);
+    /* Not NULL: of the outermost message, only the fields for which it is true are decoded. */
+    bool (*needs_field)(const void *job, struct protobuf_text name);
+    const void *job;
 };
 
 /* The position of a message: its index in the file, then that in each enclosing message. */

@@ -291,8 +291,11 @@ struct printer {
         message.GetReflection()->ListFields(message, &fields);
         extra_cost += message.GetDescriptor()->field_count() / 64;
         for (const field_type *field : fields) {
+            const std::string &name = file.json_name(field);
+            if (depth == 0 && output.needs_field != nullptr && !output.needs_field(output.job, {name.data(), name.size()}))
+                continue;
             begin_item();
-            print_string(file.json_name(field));
+            print_string(name);
             json += ':';
             print_field(message, field, depth);
         }

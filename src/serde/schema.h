@@ -59,7 +59,8 @@ struct serde_job {
     const struct serde_schema *schema;
     const char *message;
     bool framed;   /* The record names its schema. That prefix is not part of input or output. */
-    bool readable; /* See struct serde_choice. */
+    bool readable; /* See struct serde_choice, also for the next two. */
+    struct view path;
     enum serde_union_rule union_rule;
     struct view input;
     const struct json_node *tree; /* Encoding: the parsed input. */
@@ -78,6 +79,9 @@ struct serde_format {
 };
 
 extern const struct serde_format serde_avro, serde_protobuf, serde_json_schema;
+
+/* Whether a job that decodes must write this field of the outermost record or message. */
+bool serde_needs_field(const struct serde_job *job, struct view name);
 
 /* Sets the text and returns false. */
 bool serde_fail(struct serde_error *error, const char *format, ...) PRINTF(2, 3);

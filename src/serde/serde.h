@@ -102,6 +102,9 @@ struct serde_choice {
     bool readable; /* Decode dates and decimals for people; Protobuf cannot be encoded from that. */
     enum serde_union_rule union_rule; /* For encoding. */
     bool any_version;                 /* A copy may keep any version of the schema's subject. */
+    /* For decoding, unless it is empty: names with dots between them. The JSON may then lack the
+     * fields with which the path does not begin. */
+    struct view path;
 };
 
 /* Checks that the schema has the message. */
@@ -117,6 +120,7 @@ struct serde_record {
     struct view header; /* The value of the last header that names its schema; may be empty. */
 };
 
+bool serde_has_id_prefix(struct view bytes); /* A big-endian number can look like one. */
 bool serde_is_schema_header(const struct serde_record *record, struct view name);
 
 /* As serde_schema_by_id(), with the subject that the record's topic implies. */
