@@ -162,7 +162,7 @@ TESTING  = $(SAN)
 LDFLAGS += $(if $(TESTING),$(if $(FUZZ),,$(call once,mold,if command -v mold >/dev/null; then echo -fuse-ld=mold -Xlinker --no-fork; fi)))
 LDFLAGS += -Wl,-z,relro -Wl,-z,noexecstack $(if $(STATIC),,-pie)
 
-FOLDERS  = base wire core record text sys regex io log tier security net client admin broker schemas serde http registry console check copy declare
+FOLDERS  = base wire core record text sys regex io log tier security net client admin broker schemas serde reader http registry console check copy declare
 # $(call below,FOLDERS,PATTERN): the matching files at any depth.
 below    = $(sort $(shell find $(1) -name '$(2)'))
 SCHEMAS  = $(wildcard schema/messages/*.json)

@@ -8,6 +8,7 @@
 #include "regex/regex_syntax.h"
 
 #define REGEX_MEMORY_BYTES       (32 << 20)
+#define REGEX_SEARCH_BYTES       (4 << 20)
 #define REGEX_MEASURED_BYTES_MAX 4096u /* A longer text counts as large without being parsed. */
 
 struct regex {
@@ -56,6 +57,18 @@ uint64_t regex_size(struct view text)
     return text.size + translate(text).size;
 }
 
+static struct regex *construct(struct arena *arena, const re2::StringPiece &text, RE2::Options options, struct view *fault)
+{
+    options.set_never_capture(true);
+    options.set_log_errors(false);
+    struct regex *made = new (std::nothrow) regex(text, options);
+    if (made == nullptr || made->compiled.ok()) return made;
+    const char *known = fault_text(made->compiled.error_code());
+    std::string why = known != nullptr ? known : made->compiled.error();
+    *fault = arena_copy(arena, view_of(why.data(), static_cast<uint32_t>(why.size())));
+    return regex_free(made);
+}
+
 static struct regex *compile(struct arena *arena, struct view text, int64_t memory_bytes, struct view *fault)
 {
     regex_translation translated = translate(text);
@@ -64,15 +77,17 @@ static struct regex *compile(struct arena *arena, struct view text, int64_t memo
         return nullptr;
     }
     RE2::Options options;
-    options.set_never_capture(true);
     options.set_max_mem(memory_bytes);
-    options.set_log_errors(false);
-    struct regex *made = new (std::nothrow) regex(translated.text, options);
-    if (made == nullptr || made->compiled.ok()) return made;
-    const char *known = fault_text(made->compiled.error_code());
-    std::string why = known != nullptr ? known : made->compiled.error();
-    *fault = arena_copy(arena, view_of(why.data(), static_cast<uint32_t>(why.size())));
-    return regex_free(made);
+    return construct(arena, translated.text, options, fault);
+}
+
+struct regex *regex_new_search(struct arena *arena, struct view text, struct regex_search how, struct view *fault)
+{
+    RE2::Options options;
+    options.set_max_mem(REGEX_SEARCH_BYTES);
+    options.set_literal(how.is_literal);
+    options.set_case_sensitive(!how.ignores_case);
+    return construct(arena, piece(text), options, fault);
 }
 
 struct regex *regex_new(struct arena *arena, struct view text, struct view *fault)
@@ -109,6 +124,11 @@ size_t regex_memory_bytes(const struct regex *regex)
 bool regex_matches(const struct regex *regex, struct view name)
 {
     return RE2::FullMatch(piece(name), regex->compiled);
+}
+
+bool regex_finds(const struct regex *regex, struct view text)
+{
+    return RE2::PartialMatch(piece(text), regex->compiled);
 }
 
 struct regex *regex_free(struct regex *regex)

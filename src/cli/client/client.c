@@ -263,7 +263,8 @@ static enum cli_exit connect_admin(struct client *client, rd_kafka_conf_t *conf)
     enum cli_exit code = talk_connect(&client->talk, true);
     if (code == CLI_OK) code = set_idempotence(client, conf);
     dial_host_text(&client->talk.boot_host, address);
-    return code == CLI_OK ? client_set(client, conf, "bootstrap.servers", address) : code;
+    if (code != CLI_OK || client->only_settings) return code;
+    return client_set(client, conf, "bootstrap.servers", address);
 }
 
 /* The library would try the addresses in a random order, each until its timeout. So a connection of

@@ -44,9 +44,6 @@
     X(queue_new)                                                                                   \
     X(queue_destroy)                                                                               \
     X(queue_poll)                                                                                  \
-    X(consume_start_queue)                                                                         \
-    X(consume_stop)                                                                                \
-    X(consume_batch_queue)                                                                         \
     X(unsubscribe)                                                                                 \
     X(subscribe)                                                                                   \
     X(incremental_assign)                                                                          \
@@ -110,6 +107,7 @@ struct client {
     const char *default_id;              /* Likewise: the default of client.id. NULL: "dohle". */
     bool tolerant; /* Likewise: an unknown -X property gets a warning, as one in a file does. */
     bool own_partitioner; /* Likewise: the caller applies partitioner.*. */
+    bool only_settings;   /* Likewise: the library checks the settings, but connects to no broker. */
     /* Set before client_open by who wants to hear of each record; its opaque is the client. */
     void (*on_delivery)(rd_kafka_t *handle, const rd_kafka_message_t *message, void *opaque);
     char reason[900]; /* The last connection error. */

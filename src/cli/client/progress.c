@@ -38,6 +38,7 @@ void client_progress_tell(struct client_progress *progress)
     int64_t now = clock_now_ms();
     if (now < progress->shown_ms + PROGRESS_EVERY_MS) return;
     progress->shown_ms = now;
+    progress->is_shown = true;
     double seconds = (double)(now - progress->start_ms) / 1000;
     if (progress->part >= 0)
         (void)snprintf(part, sizeof(part), "%3.0f%%  ", 100 * MIN(progress->part, 1.0));
@@ -50,6 +51,6 @@ void client_progress_tell(struct client_progress *progress)
 
 void client_progress_end(struct client_progress *progress)
 {
-    if (progress->on && progress->shown_ms > progress->start_ms + PROGRESS_FIRST_MS - 1)
-        (void)fputs("\r\033[K", stderr);
+    if (progress->is_shown) (void)fputs("\r\033[K", stderr);
+    progress->is_shown = false;
 }

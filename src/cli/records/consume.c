@@ -15,14 +15,6 @@
 #define TRANSACTION_NOTICES_MAX 10
 #define SETTINGS_MAX            13 /* Six names and values, and NULL. */
 
-struct consume_part *consume_part_of(struct consume *consume, const rd_kafka_message_t *message)
-{
-    if (message->rkt == NULL) return NULL;
-    struct view topic = view_of_string(consume->client.rd.topic_name(message->rkt));
-    const struct offset_row *row = offsets_row_of(&consume->rows, topic, message->partition);
-    return row == NULL ? NULL : &consume->parts[row - consume->rows.items];
-}
-
 bool consume_reads_committed(const struct consume *consume)
 {
     char level[CLIENT_SETTING_BYTES];
@@ -36,19 +28,38 @@ bool consume_is_overdue(const struct consume *consume)
            (consume->deadline_ms != 0 && clock_now_ms() >= consume->deadline_ms);
 }
 
-bool consume_is_stalled(const struct consume *consume)
+bool consume_wants_more(const struct consume *consume)
 {
-    int64_t idle_ms = clock_now_ms() - consume->active_ms - consume->client.talk.timeout_ms;
-    /* A fetch that finds too little waits this long on a healthy broker. */
-    return !consume->follow && idle_ms > 0 &&
-           idle_ms > client_number(&consume->client, "fetch.wait.max.ms");
+    return cli_stop_signal == 0 && !consume_is_overdue(consume) &&
+           (consume->limit == 0 || consume->printed_count < consume->limit);
 }
 
-void consume_report_stalled(struct consume *consume)
+bool consume_take(struct consume *consume,
+                  const struct consume_record *record,
+                  enum record_filter_result result)
+{
+    if (result == FILTER_MISMATCH) return true;
+    if (result == FILTER_UNDECIDED) {
+        client_progress_end(&consume->progress);
+        return consume_decode_undecided(&consume->printer, record);
+    }
+    if (!consume_print(&consume->printer, record)) return false;
+    consume->printed_count++;
+    return true;
+}
+
+enum cli_exit consume_flush(struct consume *consume)
+{
+    struct cli *cli = consume->client.cli;
+    if (consume->filter != NULL && cli->out.size_bytes > 0) client_progress_end(&consume->progress);
+    return cli_flush(cli);
+}
+
+void consume_report_stalled(struct consume *consume, const char *reason)
 {
     char problem[1000];
     (void)snprintf(problem, sizeof(problem), "not read to the end; no response in %d s%s",
-                   consume->client.talk.timeout_ms / 1000, client_reason(&consume->client));
+                   consume->client.talk.timeout_ms / 1000, reason);
     offsets_report_error(&consume->client.talk, &consume->rows, KAFKA_REQUEST_TIMED_OUT, problem);
 }
 
@@ -64,60 +75,40 @@ static void hint_at_wait(struct consume *consume)
     cli_warn(cli, "still waiting for records; --timeout does not end --follow, but --wait does");
 }
 
-void consume_idle(struct consume *consume)
+void consume_idle(struct consume *consume, const char *problem)
 {
-    char problem[sizeof(consume->client.tunnels.problem)];
     cli_stop_check_output();
     hint_at_wait(consume);
     consume->idled_out =
         consume->idle_limit_ms > 0 &&
         clock_now_ms() - consume->active_ms >= MAX(consume->idle_limit_ms, IDLE_LIMIT_MIN_MS);
-    if (!consume->follow || clock_now_ms() < consume->warning_due_ms ||
-        !tunnels_problem(&consume->client.tunnels, problem, sizeof(problem)))
-        return;
+    if (!consume->follow || clock_now_ms() < consume->warning_due_ms || *problem == '\0') return;
     consume->warning_due_ms = clock_now_ms() + WARNING_INTERVAL_MS;
     cli_warn(consume->client.cli, "%s; retrying", problem);
 }
 
-void consume_report_corrupt(struct consume *consume,
-                            struct offset_row *row,
-                            int64_t offset,
-                            const char *detail)
-{
-    (void)cli_fail(consume->client.cli, CLI_FAILED,
-                   "reading partition %d of \"%.*s\": corrupt batch at offset %lld: %s",
-                   row->partition, (int)row->topic.size, (const char *)row->topic.data,
-                   (long long)offset, detail);
-    row->error = KAFKA_CORRUPT_MESSAGE;
-    row->reported = true;
-}
-
 static bool means_corruption(rd_kafka_resp_err_t error)
 {
-    return error == RD_KAFKA_RESP_ERR__BAD_MSG || error == RD_KAFKA_RESP_ERR__BAD_COMPRESSION ||
+    return error == RD_KAFKA_RESP_ERR_INVALID_MSG || error == RD_KAFKA_RESP_ERR__BAD_MSG ||
+           error == RD_KAFKA_RESP_ERR__BAD_COMPRESSION ||
            error == RD_KAFKA_RESP_ERR__NOT_IMPLEMENTED; /* An unknown magic byte or codec. */
 }
 
-void consume_report_error(struct consume *consume,
-                          struct consume_part *part,
-                          const rd_kafka_message_t *message)
+void consume_report_error(struct consume *consume, struct consume_failure failure)
 {
-    struct offset_row *row = &consume->rows.items[part - consume->parts];
-    const char *detail = consume->client.rd.message_errstr(message);
+    struct offset_row *row = offsets_row_of(&consume->rows, failure.topic, failure.partition);
+    bool corrupt = means_corruption(failure.error);
     char what[360];
-    part->server_failed = message->err == RD_KAFKA_RESP_ERR_UNKNOWN;
-    part->behind_transaction = false;
-    if (means_corruption(message->err)) {
-        consume_report_corrupt(consume, row, message->offset, detail);
-        return;
-    }
-    bool corrupt = message->err == RD_KAFKA_RESP_ERR_INVALID_MSG;
-    int size = snprintf(what, sizeof(what), "reading partition %d of \"%.*s\"", row->partition,
-                        (int)row->topic.size, (const char *)row->topic.data);
+    int size = snprintf(what, sizeof(what), "reading partition %d of \"%.*s\"", failure.partition,
+                        (int)failure.topic.size, (const char *)failure.topic.data);
     if (corrupt && size > 0 && (size_t)size < sizeof(what))
         (void)snprintf(what + size, sizeof(what) - (size_t)size, ": corrupt batch at offset %lld",
-                       (long long)message->offset);
-    (void)client_fail(&consume->client, what, message->err, detail);
+                       (long long)failure.offset);
+    (void)client_fail(&consume->client, what, failure.error, failure.detail);
+    if (row == NULL) return; /* Its topic has gained it while the command ran. */
+    struct consume_part *part = &consume->parts[row - consume->rows.items];
+    part->server_failed = failure.error == RD_KAFKA_RESP_ERR_UNKNOWN;
+    part->behind_transaction = false;
     row->error = corrupt ? KAFKA_CORRUPT_MESSAGE : KAFKA_UNKNOWN_SERVER_ERROR;
     row->reported = true;
 }
@@ -257,6 +248,7 @@ static enum cli_exit read_options(struct consume *consume,
     if (code == CLI_OK) code = check_partitions(cli);
     if (code == CLI_OK) code = read_format(consume, cli);
     if (code == CLI_OK) code = read_wait(consume, cli);
+    if (code == CLI_OK) code = consume_filter_open(consume, cli);
     if (code != CLI_OK) return code;
     consume->limit = (uint64_t)count;
     for (int i = 0; i < cli->word_count; i++)
@@ -288,14 +280,8 @@ static enum cli_exit open_consumer(struct consume *consume,
                                    struct cli *cli,
                                    enum consume_where from)
 {
-    static const char *const alone[] = {"auto.offset.reset",
-                                        "error",
-                                        "check.crcs",
-                                        "true",
-                                        "fetch.message.max.bytes",
-                                        "4194304",
-                                        CLIENT_METADATA_DEFAULTS,
-                                        NULL};
+    static const char *const alone[] = {"auto.offset.reset",       "error",   "check.crcs", "true",
+                                        "fetch.message.max.bytes", "4194304", NULL};
     static const char *const grouped[] = {"auto.offset.reset",
                                           "earliest",
                                           "check.crcs",
@@ -315,6 +301,7 @@ static enum cli_exit open_consumer(struct consume *consume,
     add_setting(&at, "isolation.level", cli_value(cli, "isolation-level"));
     add_setting(&at, "auto.offset.reset", group != NULL && cli_has(cli, "from") ? reset : NULL);
     consume->client.defaults = group != NULL ? grouped : alone;
+    consume->client.only_settings = group == NULL;
     return client_open(cli, RD_KAFKA_CONSUMER, settings, &consume->client);
 }
 
@@ -323,7 +310,9 @@ static enum cli_exit open_schemas(struct consume *consume)
     struct cli *cli = consume->client.cli;
     struct schemas *schemas = &consume->printer.schemas;
     const char *prefix = cli_value(cli, "schema-id-prefix");
-    if (prefix != NULL && !cli_has(cli, "key-schema") && !cli_has(cli, "value-schema"))
+    bool searches_bytes = prefix != NULL && *prefix == 'n' && consume->filter != NULL;
+    if (prefix != NULL && !searches_bytes && !cli_has(cli, "key-schema") &&
+        !cli_has(cli, "value-schema"))
         return (enum cli_exit)cli_fail(cli, CLI_USAGE,
                                        "--schema-id-prefix needs --key-schema or --value-schema");
     enum cli_exit code = schemas_open(&consume->client.talk, NULL, schemas);
@@ -381,8 +370,11 @@ static enum cli_exit read_topics(struct consume *consume,
     cli_stop_catch();
     if (cli_has(cli, "group")) cli_stop_accept_sigterm();
     client_progress_begin(&consume->progress);
-    /* The line would be in the way of records on a terminal. */
-    if (isatty(STDOUT_FILENO) == 1 || consume->printer.print != NULL) consume->progress.on = false;
+    /* The line would be in the way of records on a terminal, unless a filter makes them rare. A
+     * template need not end its lines. */
+    bool has_room = consume->filter != NULL && consume_print_ends_lines(&consume->printer);
+    if ((isatty(STDOUT_FILENO) == 1 && !has_room) || consume->printer.print != NULL)
+        consume->progress.on = false;
     enum cli_exit code =
         cli_has(cli, "group")
             ? consume_grouped(consume)
@@ -391,23 +383,26 @@ static enum cli_exit read_topics(struct consume *consume,
     if (code == CLI_OK) code = cli_flush(cli);
     report_open_transactions(consume);
     if (!consume_decode_report(&consume->printer)) code = CLI_FAILED;
-    if (offsets_report(&consume->client.talk, &consume->rows)) return code;
-    hint_at_storage(consume);
-    return CLI_FAILED;
+    if (!offsets_report(&consume->client.talk, &consume->rows)) {
+        hint_at_storage(consume);
+        code = CLI_FAILED;
+    }
+    return consume_filter_report(consume) ? code : CLI_FAILED;
 }
 
 /* Fewer records than --count are an error only with --wait. */
 static enum cli_exit check_count(struct consume *consume)
 {
     struct cli *cli = consume->client.cli;
-    uint64_t records = consume->progress.records;
+    uint64_t records = consume->printed_count;
     if (records >= consume->limit || consume->idled_out || cli_stop_signal == SIGPIPE)
         return CLI_OK;
     if (consume->deadline_ms != 0)
         return (enum cli_exit)cli_fail(
             cli, CLI_FAILED, "read only %" PRIu64 " of %" PRIu64 " records with --wait %s%s",
             records, consume->limit, cli_value(cli, "wait"), client_reason(&consume->client));
-    if (cli_stop_signal == 0 && !cli_has(cli, "exit") && !cli_has(cli, "until"))
+    if (cli_stop_signal == 0 && !cli_has(cli, "exit") && !cli_has(cli, "until") &&
+        consume->filter == NULL)
         cli_warn(cli,
                  "reached the end after %" PRIu64 " of %" PRIu64
                  " records; add --wait 30s to wait for the rest",
@@ -418,12 +413,7 @@ static enum cli_exit check_count(struct consume *consume)
 static void stop_reading(struct consume *consume)
 {
     struct client *client = &consume->client;
-    consume_headers_close(&consume->printer);
-    for (uint32_t i = 0; consume->parts != NULL && i < consume->rows.count; i++) {
-        if (consume->parts[i].topic == NULL) continue;
-        (void)client->rd.consume_stop(consume->parts[i].topic, consume->rows.items[i].partition);
-        client->rd.topic_destroy(consume->parts[i].topic);
-    }
+    consume_headers_close(consume);
     if (consume->queue != NULL) client->rd.queue_destroy(consume->queue);
     if (client->handle != NULL && cli_has(client->cli, "group")) client_leave_group(client);
 }
@@ -432,7 +422,10 @@ int consume_run(struct cli *cli, struct consume *consume)
 {
     struct consume_from from, until;
     enum cli_exit code = read_options(consume, cli, &from, &until);
-    if (code != CLI_OK) return (int)code;
+    if (code != CLI_OK) {
+        record_filter_free(consume->filter);
+        return (int)code;
+    }
     code = open_consumer(consume, cli, from.where);
     if (code == CLI_OK) code = await_topics(consume);
     if (code == CLI_OK) code = open_schemas(consume);
@@ -441,6 +434,7 @@ int consume_run(struct cli *cli, struct consume *consume)
     if (code == CLI_OK) code = check_count(consume);
     int result = client_limit_shutdown(&consume->client, (int)code);
     stop_reading(consume);
+    record_filter_free(consume->filter);
     schemas_close(&consume->printer.schemas);
     client_close(&consume->client);
     return result;
@@ -465,7 +459,7 @@ static const struct cli_option options[] = {
                "Stop before this offset or time in each partition; written as for --from."),
     CLI_OPTION("tail", 0, "N", "Read the last N records of each partition, like --from -N."),
     CLI_FLAG("follow", 'f', "Wait for new records until Ctrl-C or --count."),
-    CLI_OPTION("count", 'n', "N", "Exit after at most N records."),
+    CLI_OPTION("count", 'n', "N", "Exit after printing at most N records."),
     CLI_OPTION(
         "wait",
         0,
@@ -476,7 +470,23 @@ static const struct cli_option options[] = {
                'g',
                "GROUP",
                "Join this consumer group, resume from its committed offsets and commit what was "
-               "printed. --from then acts as auto.offset.reset."),
+               "printed or searched. --from then acts as auto.offset.reset."),
+    CLI_OPTION("grep",
+               0,
+               "TEXT",
+               "Only records with this text in their key, their value or a header."),
+    CLI_OPTION("key", 0, "KEY", "Only records with this whole key."),
+    CLI_OPTION("header",
+               0,
+               "NAME=VALUE",
+               "Only records with this header. NAME alone matches any value."),
+    CLI_OPTION(
+        "field",
+        0,
+        "PATH=VALUE",
+        "Only records whose value has this JSON field, such as customer.id=42 or items[0].sku=tea. PATH alone matches any value."),
+    CLI_FLAG("ignore-case", 'i', "Ignore case in TEXT, KEY and VALUE."),
+    CLI_FLAG("regex", 'E', "TEXT, KEY and VALUE are RE2 expressions. Only TEXT may match a part."),
     CLI_OPTION("partition", 'p', "N", "Only this partition; may be repeated."),
     CLI_CHOICE(
         "isolation-level",
@@ -502,7 +512,7 @@ static const struct cli_option options[] = {
         0,
         "WHETHER",
         "auto|yes|no",
-        "With --key-schema or --value-schema: whether records begin with a schema id (default: auto)."),
+        "With --key-schema or --value-schema: whether records begin with a schema id (default: auto). Without them, no makes the filters search such records as bytes."),
     TALK_OPTIONS,
     CLI_OPTIONS_END,
 };
@@ -511,7 +521,7 @@ const struct cli_command command_consume = {
     .name = "consume",
     .summary = "read records from an offset or a time, or follow a topic",
     .arguments =
-        "TOPIC... [--from WHERE | --tail N] [--until WHERE] [--follow] [--count N] [--wait DURATION] [--group GROUP] [--json] [-b HOST:PORT]",
+        "TOPIC... [--from WHERE | --tail N] [--until WHERE] [--grep TEXT] [--key KEY] [--field PATH=VALUE] [--follow] [--count N] [--wait DURATION] [--group GROUP] [--json] [-b HOST:PORT]",
     .about =
         "In a TOPIC, * stands for any text. "
         "Reads all partitions and commits nothing, or with --group reads the assigned "
@@ -519,7 +529,8 @@ const struct cli_command command_consume = {
         "If partitions are unavailable, it prints the others, names them and exits with 1. "
         "A corrupt batch ends its partition in the same way. "
         "`dohle produce --format json` reads the --json output. Progress is shown on the "
-        "terminal when the output is redirected.\n\n"
+        "terminal during a search, and when the output is redirected.\n\n"
+        "--grep, --key, --header and --field are filters, and a record must match all that are given. They search decoded Avro and Protobuf, and JSON also with its escapes undone. The command then says how much it has searched, and exits with 1 if it could not decode a record that may match.\n\n"
         "With a registry or a schema file, Avro, Protobuf and JSON Schema records are printed as JSON, and those that cannot be decoded as hex with the reason. Internal topics are decoded with --decode, --json or --format full. So are records of the cluster's built-in registry, and those also on a terminal.",
     .options = options,
     .words_min = 1,
@@ -529,6 +540,10 @@ const struct cli_command command_consume = {
                 "dohle consume orders\n"
                 "# Show the last ten records of each partition in detail.\n"
                 "dohle consume orders --tail 10 --format full\n"
+                "# Find the records that mention a customer, in any case.\n"
+                "dohle consume orders --grep miller --ignore-case --format full\n"
+                "# Find a JSON field in the records of the last day.\n"
+                "dohle consume orders --from -1d --field customer.id=42\n"
                 "# Start an hour ago, and wait for new records.\n"
                 "dohle consume orders --from -1h --follow\n"
                 "# Print each record's partition, offset, key and value.\n"

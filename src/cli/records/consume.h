@@ -5,7 +5,7 @@
 #include "cli/client/client.h"
 #include "cli/records/schemas.h"
 #include "cli/stop.h"
-#include "record/record.h"
+#include "reader/topic_reader.h"
 
 /* ---- where to begin and end (consume_where.c)
  * -------------------------------------------------------- */
@@ -31,6 +31,14 @@ MUST_USE bool consume_where(struct talk *talk,
 
 enum consume_format { CONSUME_VALUE, CONSUME_FULL, CONSUME_JSON, CONSUME_HEX, CONSUME_TEMPLATE };
 
+struct consume_record {
+    struct view topic; /* NUL follows it. */
+    int32_t partition;
+    bool has_append_time; /* The timestamp's type is LogAppendTime. */
+    /* Of a group's record, only the offset, the timestamp, the key, the value and the headers. */
+    const struct record *data;
+};
+
 /* The key or the value of the current record. */
 struct consume_field {
     struct view bytes;
@@ -45,53 +53,47 @@ struct consume_printer {
     struct client *client;
     enum consume_format format;
     const char *pattern;           /* Of CONSUME_TEMPLATE. */
-    const char *topic;             /* Of the current record. */
-    struct record_header *headers; /* Of the current record, in the client's arena. */
-    size_t header_count, header_capacity;
-    struct consume_refetch *refetch; /* NULL until it is needed. */
     struct schemas schemas;
     struct consume_field key, value;
+    struct consume_field searched_key, searched_value; /* As a filter has decoded them. */
+    struct serde_error search_problem;                 /* The last of those two. */
     uint64_t undecoded_count;
     struct serde_schema_id schema_id; /* The first that was printed as bytes. */
     bool schemas_unavailable;
     bool automatic; /* The output is decoded without an option if the cluster has a registry. */
     bool automatic_warned;
     /* Replaces `format` and all decoding, unless it is NULL. Returns as consume_print() does. */
-    bool (*print)(void *context,
-                  struct consume_printer *printer,
-                  const rd_kafka_message_t *message);
+    bool (*print)(void *context, const struct consume_record *record);
     void *context;
+    bool prints_headers; /* `print` does. */
 };
 
 /* Decodes the `bytes` of the fields that are printed (consume_decode.c). False: an error was
  * printed, and the record must not be. */
-MUST_USE bool consume_decode(struct consume_printer *printer, const rd_kafka_message_t *message);
+MUST_USE bool consume_decode(struct consume_printer *printer, const struct consume_record *record);
+/* The `decode` of struct record_filter_decoder, with the printer as its context. */
+enum record_filter_decoding consume_decode_for_filter(void *context,
+                                                      const struct record_filter_field *field,
+                                                      struct view *json);
+/* Reports the record on which the filter is undecided. False: the command must end. */
+MUST_USE bool consume_decode_undecided(struct consume_printer *printer,
+                                       const struct consume_record *record);
 /* Prints a summary. False: a registry or a library was unavailable. */
 MUST_USE bool consume_decode_report(struct consume_printer *printer);
-
-#define CONSUME_FETCH_BYTES (256 * 1024) /* Of a Fetch for what librdkafka's API does not show. */
-
-/* Sets `headers`, which are valid until the next call or the message's end. Errors are printed. */
-MUST_USE bool consume_headers_load(struct consume_printer *printer,
-                                   const rd_kafka_message_t *message);
-/* Must precede client_close(). */
-void consume_headers_close(struct consume_printer *printer);
 
 /* Is the template sound? False: it was said. */
 MUST_USE bool consume_template_check(struct cli *cli, const char *pattern);
 
 /* False: an error was printed instead of the record. */
-MUST_USE bool consume_print(struct consume_printer *printer, const rd_kafka_message_t *message);
+MUST_USE bool consume_print(struct consume_printer *printer, const struct consume_record *record);
+bool consume_print_ends_lines(const struct consume_printer *printer);
+bool consume_print_needs_headers(const struct consume_printer *printer);
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
 struct consume_part {
-    rd_kafka_topic_t *topic; /* Not NULL: fetching has started. Unused in a group. */
     int64_t stop;            /* The first offset that is not printed. */
-    int64_t previous;        /* The row's `target` before the last record. */
-    bool wrong_deltas; /* A producer has given records wrong offsets, so they prove nothing. */
     bool done;
-    bool added;              /* To its topic while the command ran. */
     bool behind_transaction; /* `stop` is where an open transaction begins. */
     bool server_failed;      /* Its leader returned UNKNOWN_SERVER_ERROR. */
 };
@@ -99,10 +101,13 @@ struct consume_part {
 struct consume {
     struct client client;
     struct consume_printer printer;
-    struct client_progress progress;
-    struct offset_rows rows;    /* `target` is the next offset to read. */
+    struct client_progress progress; /* Counts the records that were read. */
+    uint64_t printed_count;
+    struct record_filter *filter; /* NULL: no option asks for one. */
+    struct offset_rows rows;    /* `target` is the first offset to read. */
     struct consume_part *parts; /* In the order of `rows`. */
-    rd_kafka_queue_t *queue;    /* For records, or in a group for the results of commits. */
+    rd_kafka_queue_t *queue;    /* For the results of a group's commits. */
+    struct consume_headers *headers; /* Of a group's records. NULL until it is needed. */
     bool follow;
     uint64_t limit;      /* Records; 0: no limit. */
     int64_t deadline_ms; /* Of --wait, on clock_now_ms(); 0: none. */
@@ -119,36 +124,43 @@ struct consume {
 
 extern const struct cli_command command_consume;
 
-/* Runs the command. `consume` is zero but for the printer's `print` and `context`, `idle_limit_ms`,
+/* Runs the command. `consume` is zero but for the printer's `print`, `context` and `prints_headers`, `idle_limit_ms`,
  * `never_commits`, `commits_positions` and `client.default_id`. */
 int consume_run(struct cli *cli, struct consume *consume);
-
-/* The message's partition; NULL if it is not in `rows`. */
-struct consume_part *consume_part_of(struct consume *consume, const rd_kafka_message_t *message);
 
 /* Whether the time of --wait or `idle_limit_ms` has passed. */
 bool consume_is_overdue(const struct consume *consume);
 
-/* Whether nothing has arrived for --timeout. Never with --follow. */
-bool consume_is_stalled(const struct consume *consume);
+/* Whether neither a signal, --count nor the time ends the command. */
+bool consume_wants_more(const struct consume *consume);
 
-/* Prints the partitions whose rows have REQUEST_TIMED_OUT. */
-void consume_report_stalled(struct consume *consume);
+/* Prints a record that matches, or reports one that is undecided. False: the command must end. */
+MUST_USE bool consume_take(struct consume *consume,
+                           const struct consume_record *record,
+                           enum record_filter_result result);
+
+/* Flushes the output, which must not follow the progress line on a terminal. */
+MUST_USE enum cli_exit consume_flush(struct consume *consume);
+
+/* Prints the partitions whose rows have REQUEST_TIMED_OUT. `reason` may be empty. */
+void consume_report_stalled(struct consume *consume, const char *reason);
 
 /* While no record arrives: notices a closed output. --follow never gives up, so it also warns once
- * a minute while secured connections fail. */
-void consume_idle(struct consume *consume);
+ * a minute while secured connections fail. `problem` is their error, or empty. */
+void consume_idle(struct consume *consume, const char *problem);
 
-/* Prints the error that `message` carries, and sets it in the partition's row. */
-void consume_report_error(struct consume *consume,
-                          struct consume_part *part,
-                          const rd_kafka_message_t *message);
+/* Prints why a partition ends at an offset, and sets the error in its row. `detail` may be empty. */
+struct consume_failure {
+    struct view topic;
+    int32_t partition;
+    int64_t offset;
+    rd_kafka_resp_err_t error;
+    const char *detail;
+};
+void consume_report_error(struct consume *consume, struct consume_failure failure);
 
-/* The same for a corrupt batch at `offset`. */
-void consume_report_corrupt(struct consume *consume,
-                            struct offset_row *row,
-                            int64_t offset,
-                            const char *detail);
+/* For a reader without a filter, from the client properties. */
+struct topic_reader_options consume_reader_options(struct consume *consume);
 
 /* Read `rows` without a group (consume_partitions.c), up to `until` if it is not NULL, or as a
  * member (consume_group.c). Errors are printed; those of single partitions are left in the rows. */
@@ -164,9 +176,18 @@ void consume_positions_begin(struct consume *consume);
 void consume_positions_take_end(struct consume *consume, const rd_kafka_message_t *end);
 MUST_USE rd_kafka_resp_err_t consume_positions_store(struct consume *consume);
 
-/* Adds the partitions that the topics have gained to `rows` and `parts`, unless --partition is
- * given (consume_metadata.c). False: a topic has been deleted, or there is no memory; printed. */
-MUST_USE bool consume_metadata_check(struct consume *consume);
+/* Sets the headers of `out` to those of a group's message, until the next call (consume_headers.c).
+ * Errors are printed. */
+MUST_USE bool consume_headers_load(struct consume *consume,
+                                   const rd_kafka_message_t *message,
+                                   struct record *out);
+/* Must precede client_close(). */
+void consume_headers_close(struct consume *consume);
+
+/* Sets `filter` from the options (consume_filter.c). Errors are printed. */
+MUST_USE enum cli_exit consume_filter_open(struct consume *consume, struct cli *cli);
+/* Prints how much was searched. False: matches may be missing. */
+MUST_USE bool consume_filter_report(struct consume *consume);
 
 /* Moves each row's `target` back from the Nth offset before the end to the Nth record that will be
  * printed (consume_tail.c). It warns if that is not possible. */

@@ -9,6 +9,22 @@
 #define POLL_MS   100
 #define COMMIT_MS 1000 /* How often what was printed is committed. */
 
+/* The message's partition; NULL if it is not in `rows`. */
+static struct offset_row *row_of(struct consume *consume, const rd_kafka_message_t *message)
+{
+    if (message->rkt == NULL) return NULL;
+    struct view topic = view_of_string(consume->client.rd.topic_name(message->rkt));
+    return offsets_row_of(&consume->rows, topic, message->partition);
+}
+
+/* Whether nothing has arrived for --timeout. */
+static bool is_stalled(const struct consume *consume)
+{
+    int64_t idle_ms = clock_now_ms() - consume->active_ms - consume->client.talk.timeout_ms;
+    /* A fetch that finds too little waits this long on a healthy broker. */
+    return idle_ms > 0 && idle_ms > client_number(&consume->client, "fetch.wait.max.ms");
+}
+
 /* The number of assigned partitions that are not done; -1: none is assigned. Their rows get the
  * error `mark`, unless that is KAFKA_NONE. */
 static int count_unfinished(struct consume *consume, int16_t mark)
@@ -33,7 +49,7 @@ static int count_unfinished(struct consume *consume, int16_t mark)
 static enum cli_exit commit(struct consume *consume)
 {
     struct client *client = &consume->client;
-    enum cli_exit code = cli_flush(client->cli);
+    enum cli_exit code = consume_flush(consume);
     if (code != CLI_OK || consume->never_commits) return code;
     rd_kafka_resp_err_t error = consume_positions_store(consume);
     if (error != RD_KAFKA_RESP_ERR_NO_ERROR)
@@ -56,31 +72,56 @@ static enum cli_exit commit(struct consume *consume)
 static enum cli_exit take_error(struct consume *consume, const rd_kafka_message_t *message)
 {
     struct client *client = &consume->client;
-    struct consume_part *part = consume_part_of(consume, message);
-    if (part == NULL)
-        return (enum cli_exit)client_fail(client, "reading", message->err,
-                                          client->rd.message_errstr(message));
-    consume_report_error(consume, part, message);
-    if (consume->rows.items[part - consume->parts].error == KAFKA_CORRUPT_MESSAGE)
-        (void)commit(consume);
+    const struct offset_row *row = row_of(consume, message);
+    const char *detail = client->rd.message_errstr(message);
+    if (row == NULL) return (enum cli_exit)client_fail(client, "reading", message->err, detail);
+    consume_report_error(consume, (struct consume_failure){row->topic, row->partition,
+                                                           message->offset, message->err, detail});
+    if (row->error == KAFKA_CORRUPT_MESSAGE) (void)commit(consume);
     return CLI_FAILED;
+}
+
+static struct view bytes_of(const void *data, size_t size)
+{
+    return data == NULL ? VIEW_NULL : view_of(data, (uint32_t)size);
+}
+
+static bool take_record(struct consume *consume, const rd_kafka_message_t *message)
+{
+    const struct client_library *rd = &consume->client.rd;
+    rd_kafka_timestamp_type_t type;
+    struct record data = {.offset = message->offset,
+                          .timestamp_ms = rd->message_timestamp(message, &type),
+                          .key = bytes_of(message->key, message->key_len),
+                          .value = bytes_of(message->payload, message->len)};
+    struct consume_record record = {view_of_string(rd->topic_name(message->rkt)),
+                                    message->partition, type == RD_KAFKA_TIMESTAMP_LOG_APPEND_TIME,
+                                    &data};
+    if ((consume->filter != NULL || consume_print_needs_headers(&consume->printer)) &&
+        !consume_headers_load(consume, message, &data))
+        return false;
+    consume->progress.records++;
+    consume->progress.bytes += message->len + message->key_len;
+    return consume_take(consume, &record,
+                        consume->filter == NULL
+                            ? FILTER_MATCH
+                            : record_filter_test(consume->filter, record.topic, &data));
 }
 
 static enum cli_exit take(struct consume *consume, const rd_kafka_message_t *message)
 {
     if (message->err == RD_KAFKA_RESP_ERR__PARTITION_EOF) {
-        struct consume_part *part = consume_part_of(consume, message);
-        if (part != NULL) *part = (struct consume_part){.done = true, .stop = message->offset};
+        const struct offset_row *row = row_of(consume, message);
+        if (row != NULL)
+            consume->parts[row - consume->rows.items] =
+                (struct consume_part){.done = true, .stop = message->offset};
         consume_positions_take_end(consume, message);
         return CLI_OK;
     }
     /* The library reconnects by itself. */
     if (message->err == RD_KAFKA_RESP_ERR__TRANSPORT) return CLI_OK;
     if (message->err != RD_KAFKA_RESP_ERR_NO_ERROR) return take_error(consume, message);
-    if (!consume_print(&consume->printer, message)) return CLI_FAILED;
-    consume->progress.records++;
-    consume->progress.bytes += message->len + message->key_len;
-    return CLI_OK;
+    return take_record(consume, message) ? CLI_OK : CLI_FAILED;
 }
 
 /* A rebalance may take longer than --timeout on a healthy cluster, and the coordinator bounds it.
@@ -112,14 +153,15 @@ static bool keep_waiting(struct consume *consume, bool *waited)
             cli, CLI_FAILED,
             "the group assigned no partitions to this member; see `dohle group describe`");
     (void)count_unfinished(consume, KAFKA_REQUEST_TIMED_OUT);
-    consume_report_stalled(consume);
+    consume_report_stalled(consume, client_reason(&consume->client));
     return false;
 }
 
-static bool wants_more(const struct consume *consume)
+static void idle(struct consume *consume)
 {
-    return cli_stop_signal == 0 && !consume_is_overdue(consume) &&
-           (consume->limit == 0 || consume->progress.records < consume->limit);
+    char problem[sizeof(consume->client.tunnels.problem)];
+    bool failed = tunnels_problem(&consume->client.tunnels, problem, sizeof(problem));
+    consume_idle(consume, failed ? problem : "");
 }
 
 /* A partition that has not reached its end may have had neither a record nor a commit. */
@@ -135,7 +177,7 @@ static enum cli_exit read_assigned(struct consume *consume)
     bool uncommitted = false, waited = false, assigned = false;
     int64_t commit_ms = clock_now_ms() + COMMIT_MS;
     consume->active_ms = clock_now_ms();
-    while (code == CLI_OK && wants_more(consume)) {
+    while (code == CLI_OK && consume_wants_more(consume)) {
         rd_kafka_message_t *message = client->rd.consumer_poll(client->handle, POLL_MS);
         bool is_record = message != NULL && message->err == RD_KAFKA_RESP_ERR_NO_ERROR;
         bool active =
@@ -151,7 +193,7 @@ static enum cli_exit read_assigned(struct consume *consume)
             uncommitted = false;
             active = true;
         }
-        if (message == NULL && !active) consume_idle(consume);
+        if (message == NULL && !active) idle(consume);
         client_progress_tell(&consume->progress);
         if (active) consume->active_ms = clock_now_ms();
         if (is_record || consume->follow || code != CLI_OK) continue;
@@ -159,7 +201,7 @@ static enum cli_exit read_assigned(struct consume *consume)
         if (unfinished == 0) break;
         if (assigned != (unfinished > 0)) consume->active_ms = clock_now_ms();
         assigned = unfinished > 0;
-        if (!consume_is_stalled(consume)) continue;
+        if (!is_stalled(consume)) continue;
         if (!keep_waiting(consume, &waited)) code = CLI_FAILED;
         consume->active_ms = clock_now_ms();
     }
@@ -211,7 +253,7 @@ enum cli_exit consume_grouped(struct consume *consume)
         return (enum cli_exit)client_fail(client, "could not subscribe", error, NULL);
     enum cli_exit code = read_assigned(consume);
     if (code == CLI_OK && consume_is_overdue(consume) && !consume->idled_out &&
-        consume->progress.records < consume->limit && count_unfinished(consume, KAFKA_NONE) < 0)
+        consume->printed_count < consume->limit && count_unfinished(consume, KAFKA_NONE) < 0)
         cli_warn(
             client->cli,
             "this consumer had not joined the group yet, or got no partitions; a new group waits for group.initial.rebalance.delay.ms (3 s by default), so raise --wait");

@@ -1,163 +1,127 @@
-/* consume_headers.c - a record's headers with every byte of their names.
+/* consume_headers.c - the headers of a group's record, with every byte of their names.
  *
  * librdkafka returns names as C strings and limits the number of headers. A record that it cannot
- * return in full is fetched again from the leader; the response serves the following records too.
+ * return in full is fetched again from the leader; the response serves the following ones too.
  */
 #include <inttypes.h>
 
-#include "admin/partition_io.h"
 #include "cli/records/consume.h"
-#include "gen/fetch_response.h"
-#include "record/batch.h"
 
 #define COMPARED_MAX 256 /* Checking names takes quadratic time. */
+#define FETCH_BYTES  (256 * 1024)
+#define SKIPPED_MAX  1000 /* Records that are passed rather than fetch again. */
+#define WAIT_MS      1000
 
-/* A position in the last Fetch response. */
-struct consume_refetch {
-    char topic[UINT8_MAX + 1];
-    struct arena response;
-    struct compress_work work;
-    int32_t partition;
-    struct batch_scan scan;
-    struct batch_header header;
-    struct record_iter iter;
-    bool in_batch;
+struct consume_headers {
+    struct sink bytes;           /* As a batch has them. */
+    struct topic_reader *reader; /* Of one partition, or NULL. */
 };
 
-static void end_batch(struct consume_refetch *refetch)
+static bool continues(const struct topic_reader *reader,
+                      struct view topic,
+                      const rd_kafka_message_t *message)
 {
-    if (refetch->in_batch) (void)record_iter_end(&refetch->iter);
-    refetch->in_batch = false;
+    const struct topic_reader_partition *partition =
+        reader == NULL ? NULL : topic_reader_partition(reader, 0);
+    return partition != NULL && !partition->done && view_equal(partition->topic, topic) &&
+           partition->index == message->partition && partition->next <= message->offset &&
+           message->offset - partition->next <= SKIPPED_MAX;
 }
 
-/* False: the rest of the response has no record at this offset. */
-static bool advance(struct consume_refetch *refetch, int64_t offset, struct record *out)
-{
-    for (;;) {
-        struct view batch;
-        while (refetch->in_batch && record_next(&refetch->iter, out))
-            if (out->offset >= offset) return out->offset == offset;
-        end_batch(refetch);
-        if (!batch_next(&refetch->scan, &refetch->header, &batch)) return false;
-        refetch->in_batch = refetch->header.magic == 2 &&
-                            batch_last_offset(&refetch->header) >= offset &&
-                            batch_crc_valid(&refetch->header, batch);
-        if (refetch->in_batch)
-            record_iter_begin(&refetch->iter, &refetch->work, &refetch->header, batch);
-    }
-}
-
-static rd_kafka_resp_err_t fetch_from(struct consume_printer *printer,
-                                      const rd_kafka_message_t *message)
-{
-    struct consume_refetch *refetch = printer->refetch;
-    end_batch(refetch);
-    refetch->partition = -1;
-    struct talk_call call = client_call(printer->client, &refetch->response);
-    struct partition_read read = {view_of_string(refetch->topic), message->partition,
-                                  message->offset, .max_bytes = CONSUME_FETCH_BYTES};
-    const struct fetch_response_partition_data *data =
-        partition_io_read(&printer->client->talk, &call, &read);
-    if (data == NULL) return client_call_error(printer->client, &call);
-    refetch->partition = message->partition;
-    refetch->scan = batch_scan_of(data->records);
-    return RD_KAFKA_RESP_ERR_NO_ERROR;
-}
-
-static void *allocate(struct consume_printer *printer, struct arena *arena, size_t size_bytes)
-{
-    void *block = arena_get(arena, MAX(size_bytes, 1u));
-    if (block == NULL) (void)cli_fail(printer->client->cli, CLI_FAILED, "out of memory");
-    return block;
-}
-
-static bool find_record(struct consume_printer *printer,
+static bool fetch_again(struct consume *consume,
                         const rd_kafka_message_t *message,
                         struct record *out)
 {
-    struct client *client = printer->client;
+    struct client *client = &consume->client;
+    struct topic_reader **reader = &consume->headers->reader;
+    const char *name = client->rd.topic_name(message->rkt);
+    struct topic_reader_event event = {.kind = READER_STEP};
     char what[400];
-    if (printer->refetch == NULL || strcmp(printer->refetch->topic, printer->topic) != 0) {
-        consume_headers_close(printer);
-        if (printer->refetch == NULL)
-            printer->refetch = allocate(printer, &client->arena, sizeof(*printer->refetch));
-        if (printer->refetch == NULL) return false;
-        *printer->refetch = (struct consume_refetch){.partition = -1};
-        compress_work_init(&printer->refetch->work, client->cli->mem);
-        arena_init(&printer->refetch->response, client->cli->mem, 0);
-        (void)snprintf(printer->refetch->topic, sizeof(printer->refetch->topic), "%s",
-                       printer->topic);
+    if (!continues(*reader, view_of_string(name), message)) {
+        struct topic_reader_options options = consume_reader_options(consume);
+        options.uncommitted = true;
+        options.patience_ms = client->talk.timeout_ms;
+        options.fetch_bytes = FETCH_BYTES;
+        topic_reader_free(*reader);
+        *reader = topic_reader_new(&client->talk, &options);
+        if (*reader == NULL || topic_reader_add(*reader, view_of_string(name), message->partition,
+                                                message->offset, TOPIC_READER_NO_END) == NULL)
+            return cli_fail(client->cli, CLI_FAILED, "out of memory") == CLI_OK;
     }
-    if (printer->refetch->partition == message->partition &&
-        advance(printer->refetch, message->offset, out))
+    while (event.kind != READER_FAILED && event.kind != READER_DELETED && cli_stop_signal == 0 &&
+           (event.kind != READER_MATCH || event.offset < message->offset))
+        event = topic_reader_next(*reader, WAIT_MS);
+    if (event.kind == READER_MATCH && event.offset == message->offset) {
+        out->header_count = event.record->header_count;
+        out->header_bytes = event.record->header_bytes;
         return true;
-    rd_kafka_resp_err_t error = fetch_from(printer, message);
-    bool fetched = error == RD_KAFKA_RESP_ERR_NO_ERROR;
-    if (fetched && advance(printer->refetch, message->offset, out)) return true;
-    (void)snprintf(what, sizeof(what), "could not read the headers of %s-%d@%" PRId64,
-                   printer->topic, message->partition, message->offset);
-    (void)client_fail(client, what, error,
-                      fetched ? "the record is damaged or has just been removed" : NULL);
+    }
+    (void)snprintf(what, sizeof(what), "could not read the headers of %s-%d@%" PRId64, name,
+                   message->partition, message->offset);
+    if (event.kind == READER_FAILED)
+        (void)client_fail(client, what, (rd_kafka_resp_err_t)event.partition->error, event.problem);
+    else
+        (void)cli_fail(client->cli, CLI_FAILED, "%s: %s", what,
+                       cli_stop_signal != 0 ? "interrupted" : "the record has just been removed");
     return false;
+}
+
+static void put_bytes(struct sink *sink, const void *data, size_t size)
+{
+    uint8_t length[SINK_VARLONG_BYTES];
+    sink_put(sink, length,
+             (uint32_t)(sink_varlong_store(length, data == NULL ? -1 : (int64_t)size) - length));
+    if (data != NULL && size > 0) sink_put(sink, data, (uint32_t)size);
 }
 
 /* False: a name is truncated. A lookup by name compares whole names, so it then finds fewer headers
  * than the list shows under that name. */
 static bool copy_list(const struct client_library *rd,
                       const rd_kafka_headers_t *list,
-                      struct record_header *out)
+                      struct sink *out)
 {
-    const char *name;
+    const char *names[COMPARED_MAX];
     const void *value;
     size_t size;
-    for (size_t i = 0;
-         rd->header_get_all(list, i, &name, &value, &size) == RD_KAFKA_RESP_ERR_NO_ERROR; i++) {
+    sink_reset(out);
+    for (size_t i = 0; i < rd->header_cnt(list); i++) {
         size_t earlier = 0;
-        out[i] = (struct record_header){view_of_string(name),
-                                        value == NULL ? VIEW_NULL : view_of(value, (uint32_t)size)};
+        if (rd->header_get_all(list, i, &names[i], &value, &size) != RD_KAFKA_RESP_ERR_NO_ERROR)
+            return false;
+        put_bytes(out, names[i], strlen(names[i]));
+        put_bytes(out, value, size);
         for (size_t j = 0; j < i; j++)
-            earlier += view_equal(out[j].key, out[i].key);
-        if (rd->header_get(list, earlier, name, &value, &size) != RD_KAFKA_RESP_ERR_NO_ERROR)
+            earlier += strcmp(names[j], names[i]) == 0;
+        if (rd->header_get(list, earlier, names[i], &value, &size) != RD_KAFKA_RESP_ERR_NO_ERROR)
             return false;
     }
-    return true;
+    return out->fault == SINK_OK;
 }
 
-static bool reserve(struct consume_printer *printer, size_t count)
+bool consume_headers_load(struct consume *consume,
+                          const rd_kafka_message_t *message,
+                          struct record *out)
 {
-    printer->header_count = count;
-    if (count <= printer->header_capacity) return true;
-    printer->header_capacity = 2 * count;
-    printer->headers =
-        allocate(printer, &printer->client->arena, 2 * count * sizeof(*printer->headers));
-    return printer->headers != NULL;
-}
-
-bool consume_headers_load(struct consume_printer *printer, const rd_kafka_message_t *message)
-{
-    const struct client_library *rd = &printer->client->rd;
+    struct client *client = &consume->client;
     rd_kafka_headers_t *list = NULL;
-    rd_kafka_resp_err_t error = rd->message_headers(message, &list);
-    struct record record;
-    if (error == RD_KAFKA_RESP_ERR__NOENT) return reserve(printer, 0);
-    if (error == RD_KAFKA_RESP_ERR_NO_ERROR && rd->header_cnt(list) <= COMPARED_MAX) {
-        if (!reserve(printer, rd->header_cnt(list))) return false;
-        if (copy_list(rd, list, printer->headers)) return true;
+    rd_kafka_resp_err_t error = client->rd.message_headers(message, &list);
+    if (error == RD_KAFKA_RESP_ERR__NOENT) return true;
+    if (consume->headers == NULL) {
+        consume->headers = talk_get(&client->talk, sizeof(*consume->headers));
+        if (consume->headers == NULL) return false;
+        sink_init(&consume->headers->bytes, client->cli->mem, RECORD_BYTES_MAX);
     }
-    if (!find_record(printer, message, &record) || !reserve(printer, (size_t)record.header_count))
-        return false;
-    uint32_t at = 0;
-    for (size_t i = 0; i < printer->header_count; i++) {
-        bool present = record_header_next(&record, &at, &printer->headers[i]);
-        assert(present);
-    }
+    if (error != RD_KAFKA_RESP_ERR_NO_ERROR || client->rd.header_cnt(list) > COMPARED_MAX ||
+        !copy_list(&client->rd, list, &consume->headers->bytes))
+        return fetch_again(consume, message, out);
+    out->header_count = (int32_t)client->rd.header_cnt(list);
+    out->header_bytes = sink_view(&consume->headers->bytes);
     return true;
 }
 
-void consume_headers_close(struct consume_printer *printer)
+void consume_headers_close(struct consume *consume)
 {
-    if (printer->refetch == NULL) return;
-    end_batch(printer->refetch);
-    compress_work_free(&printer->refetch->work);
-    arena_free(&printer->refetch->response);
+    if (consume->headers == NULL) return;
+    topic_reader_free(consume->headers->reader);
+    sink_free(&consume->headers->bytes);
 }

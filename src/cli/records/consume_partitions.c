@@ -1,22 +1,17 @@
 /* consume_partitions.c - `dohle consume` without a group: nothing is committed.
  *
  * Without --follow, each partition ends at the offset that it had when the command began. */
-#include "admin/partition_io.h"
 #include "cli/records/consume.h"
-#include "gen/fetch_response.h"
-#include "record/batch.h"
+#include "core/config.h"
 #include "sys/clock.h"
 
-#define BATCH_RECORDS 1000
-#define BATCH_WAIT_MS 20
-#define FLUSH_BYTES   ((size_t)64 * 1024)
+#define WAIT_MS     100
+#define FLUSH_BYTES ((size_t)64 * 1024)
 
 struct reading {
     struct consume *consume;
-    uint32_t remaining; /* Partitions that are not done. */
-    uint64_t total;     /* Offsets between the start and the stop of all partitions. */
-    int64_t metadata_due_ms;
-    enum cli_exit code;
+    struct topic_reader *reader;
+    char stall[TALK_PROBLEM_BYTES + 2]; /* Why partitions have timed out. */
 };
 
 static void warn_about_offset(struct consume *consume, const struct consume_from *from)
@@ -67,230 +62,192 @@ static bool plan(struct consume *consume,
     return true;
 }
 
-static enum cli_exit start_partition(struct reading *reading, uint32_t index, int64_t offset)
+struct topic_reader_options consume_reader_options(struct consume *consume)
 {
-    struct consume *consume = reading->consume;
     struct client *client = &consume->client;
-    const struct offset_row *row = &consume->rows.items[index];
-    struct consume_part *part = &consume->parts[index];
-    char name[UINT8_MAX + 1];
-    (void)snprintf(name, sizeof(name), "%.*s", (int)row->topic.size, (const char *)row->topic.data);
-    part->topic = client->rd.topic_new(client->handle, name, NULL);
-    if (part->topic == NULL ||
-        client->rd.consume_start_queue(part->topic, row->partition, offset, consume->queue) != 0)
-        return (enum cli_exit)client_fail(client, "could not start consuming",
-                                          client->rd.last_error(), NULL);
-    reading->remaining++;
-    return CLI_OK;
+    char text[CLIENT_SETTING_BYTES];
+    client->talk.frame_max = (uint32_t)client_number(client, "receive.message.max.bytes");
+    return (struct topic_reader_options){
+        .uncommitted = !consume_reads_committed(consume),
+        .ignores_crcs = strcmp(client_setting(client, "check.crcs", text), "false") == 0,
+        .fetch_bytes = (int32_t)MIN(client_number(client, "fetch.max.bytes"),
+                                    client_number(client, "fetch.message.max.bytes")),
+        .fetch_min_bytes = (int32_t)client_number(client, "fetch.min.bytes"),
+        .fetch_wait_ms = (int32_t)MAX(client_number(client, "fetch.wait.max.ms"), 1),
+        .rack = view_of_string(client_config_get(&client->talk.config, "client.rack"))};
 }
 
-static enum cli_exit start_fetching(struct reading *reading)
-{
-    struct consume *consume = reading->consume;
-    struct client *client = &consume->client;
-    consume->queue = client->rd.queue_new(client->handle);
-    for (uint32_t i = 0; i < consume->rows.count; i++) {
-        const struct offset_row *row = &consume->rows.items[i];
-        struct consume_part *part = &consume->parts[i];
-        part->done = row->error != KAFKA_NONE || row->target >= part->stop;
-        if (part->done) continue;
-        part->previous = row->target;
-        if (!consume->follow) reading->total += (uint64_t)(part->stop - row->target);
-        if (start_partition(reading, i, row->target) != CLI_OK) return CLI_FAILED;
-    }
-    return CLI_OK;
-}
-
-/* A new partition is read from its beginning, because all its records are new. */
-static enum cli_exit follow_metadata(struct reading *reading, const struct consume_from *until)
-{
-    struct consume *consume = reading->consume;
-    int64_t start_ms = clock_now_ms();
-    if (start_ms < reading->metadata_due_ms) return CLI_OK;
-    if (!consume_metadata_check(consume)) return CLI_FAILED;
-    /* While brokers do not respond, the attempts take at most a tenth of the time. */
-    reading->metadata_due_ms = start_ms + MAX(10 * (clock_now_ms() - start_ms), CLIENT_METADATA_MS);
-    for (uint32_t i = 0; i < consume->rows.count; i++) {
-        struct consume_part *part = &consume->parts[i];
-        if (!part->added || part->topic != NULL) continue;
-        part->stop = until != NULL ? until->number : INT64_MAX;
-        if (start_partition(reading, i, RD_KAFKA_OFFSET_BEGINNING) != CLI_OK) return CLI_FAILED;
-    }
-    return CLI_OK;
-}
-
-static bool is_finished(const struct reading *reading)
-{
-    const struct consume *consume = reading->consume;
-    return cli_stop_signal != 0 || reading->code != CLI_OK || reading->remaining == 0 ||
-           (consume->limit > 0 && consume->progress.records >= consume->limit);
-}
-
-/* Whether the partition has no such offset, not even among the records that were just appended. */
-static bool is_beyond_end(struct consume *consume, const struct offset_row *row, int64_t offset)
+/* The reader's first partitions are those of the rows, in their order. NULL: out of memory. */
+static struct topic_reader *open_reader(struct consume *consume, const struct consume_from *until)
 {
     struct talk *talk = &consume->client.talk;
-    struct offset_rows now = {0};
-    return offset >= row->end && offsets_add(talk, &now, row->topic, row->partition) != NULL &&
-           offsets_list(talk, &now, OFFSETS_END) && now.items->error == KAFKA_NONE &&
-           offset >= now.items->end;
-}
-
-static bool has_wrong_deltas(struct mem *mem, const struct batch_header *header, struct view batch)
-{
-    struct compress_work work;
-    struct record_iter iter;
-    struct record_brief record;
-    bool wrong = false;
-    compress_work_init(&work, mem);
-    record_iter_begin(&iter, &work, header, batch);
-    for (int32_t previous = -1; !wrong && record_next_brief(&iter, &record);
-         previous = record.offset_delta)
-        wrong = !batch_delta_follows(header, previous, record.offset_delta);
-    (void)record_iter_end(&iter);
-    compress_work_free(&work);
-    return wrong;
-}
-
-/* Whether an intact batch between `next` and the row's `target` has wrong offset deltas. */
-static bool find_wrong_deltas(struct client *client, const struct offset_row *row, int64_t next)
-{
-    struct arena response;
-    bool found = false;
-    arena_init(&response, client->cli->mem, 0);
-    for (int64_t asked = -1; !found && next > asked && next <= row->target;) {
-        struct talk_call call = client_call(client, &response);
-        struct partition_read read = {row->topic, row->partition, next,
-                                      .max_bytes = CONSUME_FETCH_BYTES};
-        const struct fetch_response_partition_data *data =
-            partition_io_read(&client->talk, &call, &read);
-        struct batch_scan scan = batch_scan_of(data == NULL ? VIEW_EMPTY : data->records);
-        struct batch_header header;
-        struct view batch;
-        asked = next;
-        while (!found && next <= row->target && batch_next(&scan, &header, &batch) &&
-               batch_crc_valid(&header, batch) && batch_last_offset(&header) >= next &&
-               batch_last_offset(&header) < row->end) {
-            found = header.magic == 2 && has_wrong_deltas(client->cli->mem, &header, batch);
-            next = batch_last_offset(&header) + 1;
-        }
+    struct topic_reader_options options = consume_reader_options(consume);
+    options.filter = consume->filter;
+    if (!consume->follow)
+        options.patience_ms = talk->timeout_ms;
+    else if (!cli_has(talk->cli, "partition"))
+        options.new_partitions_end = until != NULL ? until->number : TOPIC_READER_NO_END;
+    struct topic_reader *reader = topic_reader_new(talk, &options);
+    for (uint32_t i = 0; reader != NULL && i < consume->rows.count; i++) {
+        const struct offset_row *row = &consume->rows.items[i];
+        int64_t stop = row->error == KAFKA_NONE ? consume->parts[i].stop : -1;
+        if (topic_reader_add(reader, row->topic, row->partition, row->target, stop) != NULL)
+            continue;
+        topic_reader_free(reader);
+        return NULL;
     }
-    arena_free(&response);
-    return found;
+    return reader;
 }
 
-/* No CRC covers a batch's base offset, and a wrong one would end the partition early. False: that
- * was printed. A partition that is followed may be truncated, so its offsets prove nothing. */
-static bool check_offset(struct consume *consume, struct consume_part *part, int64_t offset)
+/* ---- events: each function returns false if the command must end ---------------------------- */
+
+static bool resets_to(struct consume *consume, struct view names)
 {
-    struct offset_row *row = &consume->rows.items[part - consume->parts];
-    char detail[80];
-    if (part->wrong_deltas) return true;
-    if (consume->follow || (offset >= row->target && !is_beyond_end(consume, row, offset))) {
-        part->previous = row->target;
-        row->target = offset + 1;
-        return true;
-    }
-    part->wrong_deltas =
-        find_wrong_deltas(&consume->client, row, MAX(part->previous - 1, row->start));
-    if (part->wrong_deltas) {
-        cli_warn(
-            consume->client.cli,
-            "a producer has given records of %.*s-%d wrong offsets near offset %lld, so consumers may skip some of them",
-            (int)row->topic.size, (const char *)row->topic.data, row->partition,
-            (long long)part->previous);
-        return true;
-    }
-    (void)snprintf(detail, sizeof(detail), "the next record has the offset %lld",
-                   (long long)offset);
-    consume_report_corrupt(consume, row, row->target, detail);
-    return false;
+    char text[CLIENT_SETTING_BYTES];
+    return config_list_has(
+        names, view_of_string(client_setting(&consume->client, "auto.offset.reset", text)));
 }
 
-/* True: the partition is done. */
-static bool take(struct reading *reading,
-                 struct consume_part *part,
-                 const rd_kafka_message_t *message)
+/* A position beyond the end is an error, unless auto.offset.reset is given. */
+static bool reset_position(struct reading *reading, struct topic_reader_partition *partition)
+{
+    struct talk *talk = &reading->consume->client.talk;
+    struct offset_rows rows = {0};
+    bool to_start = resets_to(reading->consume, VIEW("smallest,earliest,beginning"));
+    if (resets_to(reading->consume, VIEW("error")) ||
+        offsets_add(talk, &rows, partition->topic, partition->index) == NULL ||
+        !offsets_list(talk, &rows, to_start ? OFFSETS_START : OFFSETS_END) ||
+        rows.items->error != KAFKA_NONE)
+        return false;
+    topic_reader_seek(reading->reader, partition, to_start ? rows.items->start : rows.items->end,
+                      partition->end);
+    return true;
+}
+
+static bool take_failure(struct reading *reading, const struct topic_reader_event *event)
 {
     struct consume *consume = reading->consume;
-    struct cli *cli = consume->client.cli;
-    if (message->err == RD_KAFKA_RESP_ERR__PARTITION_EOF) return message->offset >= part->stop;
-    /* librdkafka may learn of a new partition later than this command. */
-    if (message->err == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION && part->added) return false;
-    if (message->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
-        consume_report_error(consume, part, message);
-        if (consume->follow) reading->code = CLI_FAILED;
-        return true;
-    }
-    if (!check_offset(consume, part, message->offset)) return true;
-    const struct offset_row *row = &consume->rows.items[part - consume->parts];
-    if (message->offset >= part->stop &&
-        !(part->wrong_deltas && is_beyond_end(consume, row, message->offset)))
-        return true;
-    if (!consume_print(&consume->printer, message)) {
-        reading->code = CLI_FAILED;
+    struct topic_reader_partition *partition = event->partition;
+    struct offset_row *row = offsets_row_of(&consume->rows, partition->topic, partition->index);
+    int16_t error = partition->error;
+    if (error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION || error == KAFKA_INCONSISTENT_TOPIC_ID) {
+        (void)cli_fail(consume->client.cli, CLI_FAILED, "topic \"%s\" has been deleted%s",
+                       (const char *)partition->topic.data,
+                       error == KAFKA_INCONSISTENT_TOPIC_ID ? " and created again" : "");
         return false;
     }
-    consume->progress.records++;
-    consume->progress.bytes += message->len + message->key_len;
-    if (cli->out.size_bytes >= FLUSH_BYTES) reading->code = cli_flush(cli);
-    return !part->wrong_deltas && message->offset + 1 >= part->stop;
+    if (error == KAFKA_REQUEST_TIMED_OUT && row != NULL) {
+        row->error = error;
+        if (*event->problem != '\0')
+            (void)snprintf(reading->stall, sizeof(reading->stall), ": %s", event->problem);
+        return true;
+    }
+    if (error == KAFKA_OFFSET_OUT_OF_RANGE && consume->follow && reset_position(reading, partition))
+        return true;
+    consume_report_error(consume,
+                         (struct consume_failure){partition->topic, partition->index, event->offset,
+                                                  (rd_kafka_resp_err_t)error, event->problem});
+    return !consume->follow;
 }
 
-/* True: an unfinished partition has made progress. */
-static bool take_batch(struct reading *reading)
+/* A read from the earliest offset asks for whatever the partition still has. */
+static bool take_deletion(struct consume *consume, const struct topic_reader_event *event)
+{
+    struct topic_reader_partition *partition = event->partition;
+    const struct offset_row *row =
+        offsets_row_of(&consume->rows, partition->topic, partition->index);
+    char text[160];
+    (void)snprintf(text, sizeof(text), "offsets %lld to %lld were deleted before they were read",
+                   (long long)event->offset, (long long)partition->next - 1);
+    if (row == NULL || row->target <= row->start || !resets_to(consume, VIEW("error"))) {
+        cli_warn(consume->client.cli, "%s-%d: %s", (const char *)partition->topic.data,
+                 partition->index, text);
+        return true;
+    }
+    partition->done = true;
+    consume_report_error(consume,
+                         (struct consume_failure){partition->topic, partition->index, event->offset,
+                                                  RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE, text});
+    cli_hint(consume->client.cli,
+             "with -X auto.offset.reset=earliest, it goes on after such records");
+    return !consume->follow;
+}
+
+static bool take_record(struct consume *consume, const struct topic_reader_event *event)
+{
+    struct consume_record record = {event->partition->topic, event->partition->index,
+                                    (event->batch->attributes & BATCH_APPEND_TIME) != 0,
+                                    event->record};
+    return consume_take(consume, &record,
+                        event->kind == READER_MATCH ? FILTER_MATCH : FILTER_UNDECIDED) &&
+           (consume->client.cli->out.size_bytes < FLUSH_BYTES || consume_flush(consume) == CLI_OK);
+}
+
+static void update_progress(const struct reading *reading)
+{
+    struct client_progress *shown = &reading->consume->progress;
+    struct topic_reader_progress progress = topic_reader_progress(reading->reader);
+    shown->records = progress.records;
+    shown->bytes = progress.bytes;
+    if (!reading->consume->follow && progress.offsets_total > 0)
+        shown->part = (double)progress.offsets_done / (double)progress.offsets_total;
+}
+
+/* A search shows each match at once, and may have nothing to write for a long time. */
+static bool take_step(struct reading *reading, bool is_idle)
 {
     struct consume *consume = reading->consume;
-    struct client *client = &consume->client;
-    rd_kafka_message_t *batch[BATCH_RECORDS];
-    const rd_kafka_topic_t *topic = NULL;
-    struct consume_part *part = NULL;
-    int32_t partition = -1;
-    bool active = false;
-    ssize_t count =
-        client->rd.consume_batch_queue(consume->queue, BATCH_WAIT_MS, batch, BATCH_RECORDS);
-    for (ssize_t i = 0; i < count; i++) {
-        if (batch[i]->rkt != topic || batch[i]->partition != partition) {
-            part = consume_part_of(consume, batch[i]);
-            topic = batch[i]->rkt;
-            partition = batch[i]->partition;
-        }
-        if (part != NULL && !part->done && !is_finished(reading)) {
-            part->done = take(reading, part, batch[i]);
-            reading->remaining -= part->done;
-            active = true;
-        }
-        client->rd.message_destroy(batch[i]);
-    }
-    return active;
+    const struct client_security *security = &consume->client.talk.security;
+    bool secured = security->tls != NULL || security->login != NULL;
+    if ((consume->follow || consume->filter != NULL) && consume_flush(consume) != CLI_OK)
+        return false;
+    if (!is_idle) consume->active_ms = clock_now_ms();
+    if (is_idle || consume->filter != NULL)
+        consume_idle(consume, secured ? topic_reader_problem(reading->reader) : "");
+    if (consume->progress.on) update_progress(reading);
+    client_progress_tell(&consume->progress);
+    return true;
+}
+
+static bool take_event(struct reading *reading, const struct topic_reader_event *event)
+{
+    struct consume *consume = reading->consume;
+    if (event->kind == READER_MATCH || event->kind == READER_UNDECIDED)
+        return take_record(consume, event);
+    if (event->partition == NULL) return take_step(reading, event->kind == READER_IDLE);
+    client_progress_end(&consume->progress);
+    if (event->kind == READER_FAILED) return take_failure(reading, event);
+    if (event->kind == READER_DELETED) return take_deletion(consume, event);
+    cli_warn(
+        consume->client.cli,
+        "a producer has given records of %s-%d wrong offsets near offset %lld, so consumers may skip some of them",
+        (const char *)event->partition->topic.data, event->partition->index,
+        (long long)event->offset);
+    return true;
 }
 
 enum cli_exit consume_partitions(struct consume *consume,
                                  const struct consume_from *from,
                                  const struct consume_from *until)
 {
-    struct client *client = &consume->client;
-    struct reading reading = {.consume = consume,
-                              .metadata_due_ms = clock_now_ms() + CLIENT_METADATA_MS};
-    reading.code = plan(consume, from, until) ? start_fetching(&reading) : CLI_FAILED;
+    struct topic_reader_event event = {.kind = READER_STEP};
+    bool good = true;
+    if (!plan(consume, from, until)) return CLI_FAILED;
+    struct reading reading = {consume, .reader = open_reader(consume, until)};
+    if (reading.reader == NULL)
+        return (enum cli_exit)cli_fail(consume->client.cli, CLI_FAILED, "out of memory");
     consume->active_ms = clock_now_ms();
-    while (!is_finished(&reading)) {
-        bool active = take_batch(&reading);
-        (void)client->rd.poll(client->handle, 0);
-        if (consume->follow && reading.code == CLI_OK) reading.code = cli_flush(client->cli);
-        if (consume->follow && !is_finished(&reading))
-            reading.code = follow_metadata(&reading, until);
-        if (consume_is_overdue(consume)) break;
-        if (!active) consume_idle(consume);
-        if (reading.total > 0)
-            consume->progress.part = (double)consume->progress.records / (double)reading.total;
-        client_progress_tell(&consume->progress);
-        if (active) consume->active_ms = clock_now_ms();
-        if (active || !consume_is_stalled(consume)) continue;
-        for (uint32_t i = 0; i < consume->rows.count; i++)
-            if (!consume->parts[i].done) consume->rows.items[i].error = KAFKA_REQUEST_TIMED_OUT;
-        consume_report_stalled(consume);
-        break;
+    while (good && event.kind != READER_END && consume_wants_more(consume)) {
+        event = topic_reader_next(reading.reader, WAIT_MS);
+        good = take_event(&reading, &event);
     }
-    return reading.code;
+    update_progress(&reading);
+    for (uint32_t i = 0; i < consume->rows.count; i++) {
+        const struct topic_reader_partition *partition = topic_reader_partition(reading.reader, i);
+        consume->parts[i].done = partition->next >= partition->end;
+    }
+    client_progress_end(&consume->progress);
+    consume_report_stalled(consume, reading.stall);
+    topic_reader_free(reading.reader);
+    return good ? CLI_OK : CLI_FAILED;
 }

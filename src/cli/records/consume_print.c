@@ -5,40 +5,6 @@
 #include "cli/records/consume.h"
 #include "cli/records/decoded_hash.h"
 
-static struct view bytes_of(const void *data, size_t size)
-{
-    if (data == NULL) return VIEW_NULL;
-    return view_of(data, (uint32_t)size);
-}
-
-static struct view value_of(const rd_kafka_message_t *message)
-{
-    return bytes_of(message->payload, message->len);
-}
-
-static struct view key_of(const rd_kafka_message_t *message)
-{
-    return bytes_of(message->key, message->key_len);
-}
-
-/* One header of the record; false: no more. */
-static bool header_at(const struct consume_printer *printer,
-                      size_t index,
-                      struct view *name,
-                      struct view *value)
-{
-    if (index >= printer->header_count) return false;
-    *name = printer->headers[index].key;
-    *value = printer->headers[index].value;
-    return true;
-}
-
-static int64_t time_of(const struct consume_printer *printer, const rd_kafka_message_t *message)
-{
-    rd_kafka_timestamp_type_t type;
-    return printer->client->rd.message_timestamp(message, &type);
-}
-
 /* ---- all of it ------------------------------------------------------------------------------- */
 
 static void put_time(struct out *out, int64_t time_ms)
@@ -106,22 +72,23 @@ static void put_quoted_field(const struct consume_printer *printer,
 }
 
 /* words-0@12  2026-11-30T10:00:00.000Z  "key" = "value"  trace="1" */
-static void put_full(struct consume_printer *printer, const rd_kafka_message_t *message)
+static void put_full(struct consume_printer *printer, const struct consume_record *record)
 {
     struct out *out = &printer->client->cli->out;
-    struct view name, value;
+    struct record_header header;
 
-    out_format(out, "%s-%d@%" PRId64 "  ", printer->topic, message->partition, message->offset);
-    put_time(out, time_of(printer, message));
+    out_format(out, "%s-%d@%" PRId64 "  ", (const char *)record->topic.data, record->partition,
+               record->data->offset);
+    put_time(out, record->data->timestamp_ms);
     out_text(out, "  ");
     put_quoted_field(printer, &printer->key);
     out_text(out, " = ");
     put_quoted_field(printer, &printer->value);
-    for (size_t i = 0; header_at(printer, i, &name, &value); i++) {
+    for (uint32_t at = 0; record_header_next(record->data, &at, &header);) {
         out_text(out, "  ");
-        out_escaped(out, name);
+        out_escaped(out, header.key);
         out_char(out, '=');
-        put_literal(out, value);
+        put_literal(out, header.value);
     }
     out_char(out, '\n');
 }
@@ -140,20 +107,20 @@ static void json_field(struct json_writer *writer,
              JSON_TEXT(hash_name, decoded_hash_of_json(writer->out->mem, field->json, hash)));
 }
 
-static void put_json(struct consume_printer *printer, const rd_kafka_message_t *message)
+static void put_json(struct consume_printer *printer, const struct consume_record *record)
 {
     struct json_writer writer = {.out = &printer->client->cli->out};
-    struct view name, value;
-    JSON_PUT(&writer, JSON_OBJECT(NULL), JSON_TEXT("topic", printer->topic),
-             JSON_INT("partition", message->partition), JSON_INT("offset", message->offset),
-             JSON_INT("timestamp", time_of(printer, message)));
+    struct record_header header;
+    JSON_PUT(&writer, JSON_OBJECT(NULL), JSON_STRING("topic", record->topic),
+             JSON_INT("partition", record->partition), JSON_INT("offset", record->data->offset),
+             JSON_INT("timestamp", record->data->timestamp_ms));
     json_field(&writer, "key", "keyDecoded", "keyDecodedHash", &printer->key);
     json_field(&writer, "value", "valueDecoded", "valueDecodedHash", &printer->value);
-    if (printer->header_count > 0) JSON_PUT(&writer, JSON_ARRAY("headers"));
-    for (size_t i = 0; header_at(printer, i, &name, &value); i++) {
-        JSON_PUT(&writer, JSON_OBJECT(NULL), JSON_STRING("name", name),
-                 JSON_IF(!out_is_utf8(name), JSON_BASE64("nameBase64", name)));
-        json_writer_bytes(&writer, "value", value);
+    if (record->data->header_count > 0) JSON_PUT(&writer, JSON_ARRAY("headers"));
+    for (uint32_t at = 0; record_header_next(record->data, &at, &header);) {
+        JSON_PUT(&writer, JSON_OBJECT(NULL), JSON_STRING("name", header.key),
+                 JSON_IF(!out_is_utf8(header.key), JSON_BASE64("nameBase64", header.key)));
+        json_writer_bytes(&writer, "value", header.value);
         JSON_PUT(&writer, JSON_END);
     }
     json_writer_end_line(&writer);
@@ -175,43 +142,49 @@ bool consume_template_check(struct cli *cli, const char *pattern)
     return true;
 }
 
-static void put_headers(struct consume_printer *printer)
+static void put_headers(struct out *out, const struct record *record)
 {
-    struct out *out = &printer->client->cli->out;
-    struct view name, value;
-    for (size_t i = 0; header_at(printer, i, &name, &value); i++) {
+    struct record_header header;
+    for (uint32_t at = 0, i = 0; record_header_next(record, &at, &header); i++) {
         if (i > 0) out_char(out, ',');
-        out_view(out, name);
+        out_view(out, header.key);
         out_char(out, '=');
-        if (!value.null) out_view(out, value);
+        if (!header.value.null) out_view(out, header.value);
     }
 }
 
-static void put_part(struct consume_printer *printer, const rd_kafka_message_t *message, char part)
+static void put_size(struct out *out, struct view bytes)
+{
+    out_format(out, "%lld", bytes.null ? -1 : (long long)bytes.size);
+}
+
+static void put_part(struct consume_printer *printer,
+                     const struct consume_record *record,
+                     char part)
 {
     struct out *out = &printer->client->cli->out;
     switch (part) {
-    case 't': out_text(out, printer->topic); break;
-    case 'p': out_format(out, "%d", message->partition); break;
-    case 'o': out_format(out, "%" PRId64, message->offset); break;
-    case 'T': out_format(out, "%" PRId64, time_of(printer, message)); break;
+    case 't': out_view(out, record->topic); break;
+    case 'p': out_format(out, "%d", record->partition); break;
+    case 'o': out_format(out, "%" PRId64, record->data->offset); break;
+    case 'T': out_format(out, "%" PRId64, record->data->timestamp_ms); break;
     case 'k': put_field(printer, &printer->key); break;
     case 's': /* As in kcat. */
     case 'v': put_field(printer, &printer->value); break;
-    case 'K': out_format(out, "%zd", message->key == NULL ? -1 : (ssize_t)message->key_len); break;
+    case 'K': put_size(out, record->data->key); break;
     case 'S':
-    case 'V': out_format(out, "%zd", message->payload == NULL ? -1 : (ssize_t)message->len); break;
-    case 'h': put_headers(printer); break;
+    case 'V': put_size(out, record->data->value); break;
+    case 'h': put_headers(out, record->data); break;
     default: out_char(out, part); break;
     }
 }
 
-static void put_template(struct consume_printer *printer, const rd_kafka_message_t *message)
+static void put_template(struct consume_printer *printer, const struct consume_record *record)
 {
     struct out *out = &printer->client->cli->out;
     for (const char *at = printer->pattern; *at != '\0'; at++) {
         if (*at == '%') {
-            put_part(printer, message, *++at);
+            put_part(printer, record, *++at);
         } else if (*at == '\\' && at[1] != '\0') {
             static const char letters[] = "nrt0", bytes[] = "\n\r\t\0";
             const char *letter = strchr(letters, *++at);
@@ -222,31 +195,40 @@ static void put_template(struct consume_printer *printer, const rd_kafka_message
     }
 }
 
-bool consume_print(struct consume_printer *printer, const rd_kafka_message_t *message)
+bool consume_print(struct consume_printer *printer, const struct consume_record *record)
 {
     struct out *out = &printer->client->cli->out;
-    printer->topic = printer->client->rd.topic_name(message->rkt);
-    printer->key.bytes = key_of(message);
-    printer->value.bytes = value_of(message);
-    if (printer->print != NULL) return printer->print(printer->context, printer, message);
-    bool with_headers =
-        printer->schemas.serde != NULL || printer->automatic || printer->format == CONSUME_FULL ||
-        printer->format == CONSUME_JSON ||
-        (printer->format == CONSUME_TEMPLATE && strstr(printer->pattern, "%h") != NULL);
-    if (with_headers && !consume_headers_load(printer, message)) return false;
-    if (!consume_decode(printer, message)) return false;
+    printer->key.bytes = record->data->key;
+    printer->value.bytes = record->data->value;
+    if (printer->print != NULL) return printer->print(printer->context, record);
+    if (!consume_decode(printer, record)) return false;
     switch (printer->format) {
     case CONSUME_VALUE:
         put_field(printer, &printer->value);
         out_char(out, '\n');
         break;
     case CONSUME_HEX:
-        if (message->payload != NULL) out_hex(out, value_of(message));
+        if (!record->data->value.null) out_hex(out, record->data->value);
         out_char(out, '\n');
         break;
-    case CONSUME_FULL: put_full(printer, message); break;
-    case CONSUME_JSON: put_json(printer, message); break;
-    case CONSUME_TEMPLATE: put_template(printer, message); break;
+    case CONSUME_FULL: put_full(printer, record); break;
+    case CONSUME_JSON: put_json(printer, record); break;
+    case CONSUME_TEMPLATE: put_template(printer, record); break;
     }
     return true;
+}
+
+bool consume_print_ends_lines(const struct consume_printer *printer)
+{
+    if (printer->format != CONSUME_TEMPLATE) return true;
+    size_t size = strlen(printer->pattern);
+    return size >= 2 && strcmp(printer->pattern + size - 2, "\\n") == 0;
+}
+
+bool consume_print_needs_headers(const struct consume_printer *printer)
+{
+    if (printer->print != NULL) return printer->prints_headers;
+    return printer->schemas.serde != NULL || printer->automatic ||
+           printer->format == CONSUME_FULL || printer->format == CONSUME_JSON ||
+           (printer->format == CONSUME_TEMPLATE && strstr(printer->pattern, "%h") != NULL);
 }

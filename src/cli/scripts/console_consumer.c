@@ -163,11 +163,9 @@ static bool check_options(struct script *script)
            script_integer(script, "timeout-ms", any, &number);
 }
 
-static bool print_record(void *formatter,
-                         struct consume_printer *printer,
-                         const rd_kafka_message_t *message)
+static bool print_record(void *formatter, const struct consume_record *record)
 {
-    return formatter_print(formatter, printer, message);
+    return formatter_print(formatter, record);
 }
 
 static int run(struct script *script)
@@ -178,6 +176,7 @@ static int run(struct script *script)
                               .client.default_id = "console-consumer",
                               .client.tolerant = true};
     if (!check_options(script) || !formatter_open(script, &formatter)) return CLI_USAGE;
+    consume.printer.prints_headers = formatter.prints[FORMATTER_HEADERS];
     int64_t limit = number_of(script, "max-messages"), timeout_ms = number_of(script, "timeout-ms");
     bool found = false;
     script_pass_timeout(script, timeout_ms >= 0 ? timeout_ms : INT32_MAX);
@@ -198,7 +197,7 @@ static int run(struct script *script)
         (void)fprintf(script->cli->errors,
                       "no record arrived in %" PRId64 " ms (TimeoutException)\n", timeout_ms);
     (void)fprintf(script->cli->errors, "Processed a total of %" PRIu64 " messages\n",
-                  consume.progress.records);
+                  consume.printed_count);
     return code;
 }
 

@@ -90,64 +90,55 @@ static bool put_bytes(const struct formatter *formatter, int column, struct view
     return true;
 }
 
-static bool put_headers(const struct formatter *formatter, const struct consume_printer *printer)
+static bool put_headers(const struct formatter *formatter, const struct record *record)
 {
     struct out *out = formatter->script->out;
-    if (printer->header_count == 0) out_text(out, "NO_HEADERS");
-    for (size_t i = 0; i < printer->header_count; i++) {
+    struct record_header header;
+    if (record->header_count == 0) out_text(out, "NO_HEADERS");
+    for (uint32_t at = 0, i = 0; record_header_next(record, &at, &header); i++) {
         if (i > 0) out_view(out, formatter->headers_separator);
-        script_put(formatter->script, printer->headers[i].key);
+        script_put(formatter->script, header.key);
         out_char(out, ':');
-        if (!put_bytes(formatter, FORMATTER_HEADERS, printer->headers[i].value)) return false;
+        if (!put_bytes(formatter, FORMATTER_HEADERS, header.value)) return false;
     }
     return true;
 }
 
-static void put_timestamp(struct out *out,
-                          const struct client *client,
-                          const rd_kafka_message_t *message)
+static void put_timestamp(struct out *out, const struct consume_record *record)
 {
-    rd_kafka_timestamp_type_t type;
-    int64_t time_ms = client->rd.message_timestamp(message, &type);
-    out_format(out, "%s:%" PRId64,
-               type == RD_KAFKA_TIMESTAMP_LOG_APPEND_TIME ? "LogAppendTime" : "CreateTime",
-               time_ms);
+    out_format(out, "%s:%" PRId64, record->has_append_time ? "LogAppendTime" : "CreateTime",
+               record->data->timestamp_ms);
 }
 
 static bool put_column(const struct formatter *formatter,
                        int column,
-                       const struct consume_printer *printer,
-                       const rd_kafka_message_t *message)
+                       const struct consume_record *record)
 {
     struct out *out = formatter->script->out;
     switch (column) {
-    case FORMATTER_TIMESTAMP: put_timestamp(out, printer->client, message); return true;
-    case FORMATTER_PARTITION: out_format(out, "Partition:%d", message->partition); return true;
-    case FORMATTER_OFFSET: out_format(out, "Offset:%" PRId64, message->offset); return true;
-    case FORMATTER_HEADERS: return put_headers(formatter, printer);
-    case FORMATTER_KEY: return put_bytes(formatter, column, printer->key.bytes);
-    default: return put_bytes(formatter, column, printer->value.bytes);
+    case FORMATTER_TIMESTAMP: put_timestamp(out, record); return true;
+    case FORMATTER_PARTITION: out_format(out, "Partition:%d", record->partition); return true;
+    case FORMATTER_OFFSET: out_format(out, "Offset:%" PRId64, record->data->offset); return true;
+    case FORMATTER_HEADERS: return put_headers(formatter, record->data);
+    case FORMATTER_KEY: return put_bytes(formatter, column, record->data->key);
+    default: return put_bytes(formatter, column, record->data->value);
     }
 }
 
-bool formatter_print(const struct formatter *formatter,
-                     struct consume_printer *printer,
-                     const rd_kafka_message_t *message)
+bool formatter_print(const struct formatter *formatter, const struct consume_record *record)
 {
     struct script *script = formatter->script;
     size_t start = script->out->size_bytes;
     int printed = 0;
-    if (formatter->prints[FORMATTER_HEADERS] && !consume_headers_load(printer, message))
-        return false;
     for (int i = 0; i < FORMATTER_COLUMNS; i++) {
         if (!formatter->prints[i]) continue;
         if (printed++ > 0) out_view(script->out, formatter->separator);
-        if (put_column(formatter, i, printer, message)) continue;
+        if (put_column(formatter, i, record)) continue;
         script->out->size_bytes = start;
         (void)cli_fail(script->cli, CLI_FAILED,
                        "%s-%d, offset %" PRId64 ": the %s deserializer needs %u bytes",
-                       printer->topic, message->partition, message->offset, columns[i],
-                       formatter->types[i]->size_bytes);
+                       (const char *)record->topic.data, record->partition, record->data->offset,
+                       columns[i], formatter->types[i]->size_bytes);
         return script_has(script, "skip-message-on-error");
     }
     if (printed > 0) out_view(script->out, formatter->line_separator);

@@ -26,5 +26,4 @@ MUST_USE bool formatter_open(struct script *script, struct formatter *out);
 
 /* False: an error was printed instead of the record. */
 MUST_USE bool formatter_print(const struct formatter *formatter,
-                              struct consume_printer *printer,
-                              const rd_kafka_message_t *message);
+                              const struct consume_record *record);

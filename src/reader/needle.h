@@ -1,0 +1,20 @@
+/* needle.h - finds where bytes may hold a text, without parsing them.
+ *
+ * A needle is a part of the text that JSON can spell in only two ways: as it is, or with \u. So
+ * bytes that lack both do not have the text, even after their escapes are undone. */
+#pragma once
+
+#include "base/view.h"
+
+struct needle {
+    struct view text; /* Borrowed. Empty: it is found everywhere. */
+    bool ignores_case;
+    bool has_non_ascii;
+    bool has_ascii[128];
+};
+
+/* The longest such part of `text` that has none of the bytes of `excluded`. */
+struct needle needle_of(struct view text, bool ignores_case, const char *excluded);
+
+/* The first position of the needle, or of an escape that may be part of it. `bytes.size`: none. */
+uint32_t needle_find(const struct needle *needle, struct view bytes);

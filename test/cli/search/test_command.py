@@ -1,0 +1,148 @@
+"""What the drawn searches do not reach: options, messages, a terminal, and topics that change during a read."""
+import json
+import os
+import pty
+import re
+import signal
+import subprocess
+
+import batches
+import pytest
+import topic_calls
+from dohle import DEADLINE_SECONDS, DOHLE, check_dohle, until
+from drawing import AVRO
+from registry_client import RegistryNode
+from schema_registry import framed
+from topic_client import ask, create, produce_errors
+
+
+@pytest.fixture(scope="module")
+def node():
+    with RegistryNode({"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "1", "log.retention.ms": "-1"}) as started:
+        yield started
+
+
+def write(node, topic, *values, key=None, headers=()):
+    assert produce_errors(node, topic, batches.batch([batches.record(value, key, i, headers=headers) for i, value in enumerate(values)])) == [0]
+
+
+def topic_with(node, name, *values, **fields):
+    create(node, name)
+    write(node, name, *values, **fields)
+    return name
+
+
+def consume(node, *words, status=0):
+    return check_dohle("consume", *words, "-b", node.address, status=status)
+
+
+def running(node, *words, **options):
+    return subprocess.Popen([DOHLE, "consume", *words, "-b", node.address], **{"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True, **options})
+
+
+@pytest.mark.parametrize("options, message", [
+    ("--regex", "give a pattern such as 'orders-\\*' as the topic"), ("-i", "--ignore-case needs --grep"), ("--key a --key b", "--regex --key 'first|second'"),
+    ("--grep ( -E", 'invalid --grep "\\(": missing closing'), ("--field =7", "it has no path"), ("--schema-id-prefix no", "needs --key-schema")])
+def test_a_wrong_filter_is_refused(node, options, message):
+    assert re.search(message, consume(node, "any", *options.split(), status=2).stderr)
+
+
+def test_a_search_says_how_much_it_has_searched(node):
+    topic = topic_with(node, "summary", b"tea", b"milk", b"more tea")
+    done = consume(node, topic, "--grep", "tea", "--count", 5)
+    assert done.stdout == "tea\nmore tea\n" and re.fullmatch(r"searched 3 records \(\d+ bytes\) in [\d.]+ s; 2 matched\n", done.stderr), done
+    assert consume(node, topic, "--grep", "coffee").stderr.endswith("; 0 matched\n")
+    assert consume(node, topic).stderr == ""
+
+
+def test_the_built_in_registry_decodes_for_a_filter_in_any_format(node):
+    order = framed(node.registry.register("avro-value", AVRO), batches.varint(7) + bytes(8) + b"\0\0\0")
+    topic = topic_with(node, "avro", order)
+    assert consume(node, topic, "--field", "state=tea", "--print", "%o").stdout == "0"
+    assert json.loads(consume(node, topic, "--field", "id=7", "--json").stdout)["valueDecoded"] == {"id": 7, "price": 0.0, "name": None, "state": "tea", "items": []}
+    write(node, topic, framed(12345, b"unknown"))
+    done = consume(node, topic, "--field", "id=7", "--print", "%o", status=1)
+    assert done.stdout == "0" and "could not decode avro-0@1" in done.stderr and "--schema-id-prefix no" in done.stderr, done
+    assert consume(node, topic, "--grep", "unknown", "--schema-id-prefix", "no", "--print", "%o").stdout == "1"
+
+
+def test_a_schema_file_decodes_records_without_an_id(node, tmp_path):
+    (schema := tmp_path / "order.avsc").write_text(AVRO)
+    topic = topic_with(node, "bare", *(batches.varint(number) + bytes(8) + b"\0\0\0" for number in (7, 4242)))
+    assert consume(node, topic, "--value-schema", schema, "--field", "id=4242", "--print", "%o").stdout == "1"
+
+
+def test_a_number_as_the_key_does_not_fail_a_search_for_text(node):
+    topic = topic_with(node, "numbers", b"tea", b"milk", key=(1700000000000).to_bytes(8))
+    assert consume(node, topic, "--grep", "tea").stdout == "tea\n"
+
+
+def test_json_that_is_too_deep_is_not_passed_over(node):
+    topic = topic_with(node, "deep", b'{"id": 7, "a": ' + b"[" * 600 + b"]" * 600 + b"}")
+    assert "too deeply nested" in consume(node, topic, "--field", "id=7", status=1).stderr
+
+
+def test_a_group_commits_what_it_has_searched_and_sees_whole_header_names(node):
+    topic = topic_with(node, "grouped", b"first", headers=[(b"a\0b", b"1")])
+    write(node, topic, b"second", headers=[(b"a", b"1")])
+    write(node, topic, b"third", b"fourth", headers=[(b"n%d" % i, b"") for i in range(300)])
+    assert consume(node, topic, "--group", "searcher", "--header", "a=1").stdout == "second\n"
+    assert consume(node, topic, "--group", "searcher").stdout == ""
+    assert consume(node, topic, "--group", "other", "--header", "n299").stdout == "third\nfourth\n"
+    assert consume(node, "__consumer_offsets", "--field", "data.offset=4", "--grep", "searcher", "--print", "%p", "--count", 1).stdout == "0"
+
+
+def test_a_filter_follows_a_topic(node):
+    topic = topic_with(node, "followed", b"tea 1", b"milk")
+    with running(node, topic, "--grep", "tea", "--count", "2", "--wait", f"{DEADLINE_SECONDS}s") as consumer:
+        assert consumer.stdout.readline() == "tea 1\n"
+        write(node, topic, b"milk", b"tea 2", b"tea 3")
+        assert (consumer.stdout.read(), consumer.wait()) == ("tea 2\n", 0)
+
+
+def large_topic(node, name):
+    """Much more than a pipe and two responses of 100 kB hold."""
+    create(node, name)
+    for first in range(0, 200, 10):
+        write(node, name, *((b"%d " % offset).ljust(9000, b".") for offset in range(first, first + 10)))
+    return name, "-X", "max.partition.fetch.bytes=100000"
+
+
+@pytest.mark.parametrize("start, goes_on", [("earliest", True), ("1", False)])
+def test_records_are_deleted_ahead_of_a_read(node, start, goes_on):
+    topic, *small = large_topic(node, f"retention-{start}")
+    with running(node, topic, *small, "--from", start) as consumer:
+        lines = [consumer.stdout.readline()]
+        assert not topic_calls.errors_of(ask(node, *topic_calls.delete_records(topic, [0], 155)))
+        offsets, errors = [int(line.split()[0]) for line in (*lines, *consumer.stdout)], consumer.stderr.read()
+        gap = re.search(r"offsets (\d+) to 154 were deleted before they were read", errors)
+        assert gap and consumer.wait() == (not goes_on), errors
+        assert offsets == [*range(not goes_on, int(gap[1])), *range(155, 200 * goes_on)]
+
+
+def test_an_interrupted_search_is_no_success(node):
+    with running(node, *large_topic(node, "interrupted"), "--grep", ".") as consumer:
+        consumer.stdout.readline()
+        consumer.send_signal(signal.SIGINT)
+        errors = consumer.communicate()[1]
+        assert consumer.returncode == 1 and "interrupted before the end of the search" in errors, errors
+
+
+def test_a_terminal_shows_progress_below_the_matches(node):
+    topic, (master, terminal), shown = topic_with(node, "shown", b"milk"), pty.openpty(), bytearray()
+    with running(node, topic, "--grep", "tea", "--follow", "--count", "1", stdout=terminal, stderr=terminal) as consumer:
+        until(lambda: shown.extend(os.read(master, 4096)) or b"1 records, " in shown)
+        write(node, topic, b"tea")
+        until(lambda: shown.extend(os.read(master, 4096)) or b"1 matched" in shown)
+        assert consumer.wait() == 0 and b"\r\x1b[Ktea\r\n" in shown, shown
+    os.close(master)
+    os.close(terminal)
+
+
+def test_a_record_without_a_timestamp_can_be_copied(node):
+    create(node, "timeless")
+    create(node, "timeless-copy")
+    assert produce_errors(node, "timeless", batches.batch(first_ms=-1)) == [0]
+    line = consume(node, "timeless", "--json").stdout
+    check_dohle("produce", "timeless-copy", "--format", "json", "-b", node.address, input=line)
+    assert json.loads(line)["timestamp"] == json.loads(consume(node, "timeless-copy", "--json").stdout)["timestamp"] == -1
