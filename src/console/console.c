@@ -57,7 +57,7 @@ static int listen_tcp(struct console *console)
     return soft ? 0 : fd;
 }
 
-/* Loads the library at once, so that an unusable key fails the start. */
+/* Loads the library at once, so that its absence fails the start. */
 static int serve_tls(struct console *console)
 {
     const struct console_options *options = &console->options;

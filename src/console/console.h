@@ -46,8 +46,7 @@ struct console_options {
     uint32_t page_count;
     struct console_app app;   /* Zeroed: no web console. */
     const char *tls_address;  /* Serves only `app`, to any peer. NULL: none. */
-    const char *tls_pem_path; /* The file with its key and certificates. Borrowed. */
-    const char *tls_listener; /* Without that file: the broker listener whose TLS it has. */
+    const char *tls_listener; /* The name of its TLS context in the node. */
     /* An address on 0.0.0.0 also serves its port of ::1, unless this returns true. May be NULL. */
     bool (*is_ipv6_loopback_configured)(const void *node, uint16_t port);
     const void *node;

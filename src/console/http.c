@@ -141,7 +141,6 @@ struct console_http *http_start(struct console *console)
     if (http == NULL) return NULL;
     http->console = console;
     http->call_ended = (pthread_cond_t)PTHREAD_COND_INITIALIZER;
-    http->pem_lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
     unsigned connections = descriptors_http_connections(descriptors_limit());
     bool fine = http_library_load(&http->library) == NULL;
     for (size_t i = 0; i < ARRAY_SIZE(console->fds) && fine; i++) {
@@ -177,7 +176,6 @@ void http_stop(struct console_http *http)
     http_server_stop(http->https);
     app_stop(http);
     http_server_close(http->https);
-    tls_context_release(http->pem_context);
     for (size_t i = 0; i < ARRAY_SIZE(http->daemons); i++)
         if (http->daemons[i] != NULL) {
             http->library.MHD_stop_daemon(http->daemons[i]); /* Closes the listening descriptor. */

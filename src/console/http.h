@@ -20,11 +20,6 @@ struct console_http {
     struct console_endpoint endpoints[CONSOLE_SOCKETS];
     struct http_server *https; /* NULL: none. */
 
-    pthread_mutex_t pem_lock; /* For these three. */
-    struct tls_context *pem_context;
-    uint8_t pem_digest[TLS_DIGEST_BYTES]; /* Of the file when it was last read, usable or not. */
-    int pem_error;                        /* Of that read: 0 or -errno. */
-
     /* Under the console's lock. */
     struct console_call *calls[CONSOLE_CALLS_MAX];
     pthread_cond_t call_ended;

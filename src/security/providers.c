@@ -225,6 +225,15 @@ const char *providers_resolve(struct properties *properties,
     return NULL;
 }
 
+const char *providers_resolve_again(config_lookup *lookup,
+                                    void *context,
+                                    struct arena *arena,
+                                    struct view *value)
+{
+    return expand(&(struct variable){.lookup = lookup, .context = context, .arena = arena}, value,
+                  false);
+}
+
 const char *providers_resolve_dynamic(config_lookup *lookup,
                                       void *context,
                                       struct arena *arena,

@@ -17,6 +17,13 @@ MUST_USE const char *providers_resolve(struct properties *properties,
                                        struct arena *arena,
                                        const struct property **failed);
 
+/* Resolves a value of that file once more, to follow the provider's files. `lookup` reads the
+ * file's settings. Otherwise as providers_resolve(). */
+MUST_USE const char *providers_resolve_again(config_lookup *lookup,
+                                             void *context,
+                                             struct arena *arena,
+                                             struct view *value);
+
 /* Is this the name of a provider's class or of one of its parameters? */
 bool providers_setting(struct view name);
 

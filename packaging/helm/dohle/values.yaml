@@ -37,6 +37,7 @@ rackFromZone: false
 
 # A Secret with tls.crt, tls.key (PKCS #8) and ca.crt. Nodes then need a certificate of that CA, and so do clients without scram.
 # The certificate must be valid as a server and as a client, for NAME, *.NAME-nodes.NAMESPACE.svc and external.hosts.
+# The nodes use a renewed certificate without a restart.
 tls:
   secretName: ""
 

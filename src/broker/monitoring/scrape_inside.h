@@ -128,7 +128,7 @@ struct scrape {
     double idle_ratios[NET_SHARDS_MAX];
     int64_t busy_ms[NET_SHARDS_MAX];
     uint32_t shard_count;
-    struct listener_certificate certificates[LISTENER_TLS_MAX];
+    struct listener_certificate certificates[TLS_TABLE_MAX];
     uint32_t certificate_count;
     struct disk_report disks[LOG_DIRS_MAX];
     uint32_t disk_count;

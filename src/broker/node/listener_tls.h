@@ -1,18 +1,27 @@
 /* listener_tls.h - the TLS context of each listener name, for inbound and outbound connections.
  *
- * Stores are read on the event loop, at startup and when the broker's dynamic configuration
- * changes. Thread: the first shard's, unless stated. */
+ * tls_watch.h follows the files. The event loop reads stores only at startup, and for a change of a
+ * TLS config, whose response depends on them. Thread: the first shard's, unless stated. */
 #pragma once
 
 #include "broker/node/listeners.h"
+#include "broker/security/tls_table.h"
 #include "security/tls/tls.h"
 
 struct cluster_override;
+struct process;
+
+/* The name of the context of dohle.console.https.pem.location. */
+#define LISTENER_TLS_CONSOLE "web console"
 
 /* Loads the stores of the static configuration, after the shards are open and before any
  * connection. 0, -ENOMEM, or -EINVAL, which was logged. */
 MUST_USE int listener_tls_open(struct node *first);
 void listener_tls_close(struct node *first);
+
+/* From now on, the variables in the static store settings are resolved again at each read.
+ * `unresolved` has those settings as they were written, and is borrowed for the node's life. */
+void listener_tls_follow_variables(struct process *process, const struct properties *unresolved);
 
 /* Once the metadata has caught up: applies the dynamic settings and checks that the inter-broker
  * listener trusts itself. 0, or -EINVAL, which was logged. */
@@ -27,16 +36,18 @@ MUST_USE struct tls_context *listener_tls_static_context(const struct node_optio
  * store with which Kafka would accept other peers. */
 void listener_tls_audit(struct node *node);
 
-/* Loads what has changed in the listeners, their settings or their files. A failure is logged, and
- * that listener keeps its stores. */
+/* After a change of the broker's configs: loads the stores of new listeners, and of all if a TLS
+ * config was set, even to the same value. That is an operator's command, so only Kafka's rules
+ * apply. A failure is logged, and that listener keeps its stores. */
 void listener_tls_reload(struct node *first);
 
-/* Whether a listener checks revocation lists. */
-bool listener_tls_has_lists(const struct node *first);
+/* Gives an entry of the table another context, to which it takes a reference. */
+void listener_tls_renew(struct node *first, uint32_t index, struct tls_context *next);
 
-/* Loads the revocation lists whose file has changed, which blocks. The result grows with each load
- * of the present stores' lists. Any thread. */
-uint32_t listener_tls_refresh_lists(const struct node *node);
+/* Warns about the entries of the stores that need attention. Blocks. Any thread. */
+void listener_tls_log_findings(const struct node *node,
+                               const char *name,
+                               const struct tls_context *context);
 
 /* Whether a reload with these listeners and config changes would succeed. Any shard. */
 MUST_USE bool listener_tls_validate(struct node *node,
@@ -50,9 +61,6 @@ struct listener_certificate {
     struct tls_certificate certificate;
 };
 
-/* A broker also connects to a controller listener that is not among its own. */
-#define LISTENER_TLS_MAX (NODE_LISTENERS_MAX + 1)
-
 /* The certificates in use, for alerting on their expiry. Returns the count. Any shard. */
 uint32_t listener_tls_certificates(const struct node *node,
-                                   struct listener_certificate out[LISTENER_TLS_MAX]);
+                                   struct listener_certificate out[TLS_TABLE_MAX]);

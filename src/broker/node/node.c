@@ -22,6 +22,7 @@
 #include "broker/node/listening.h"
 #include "broker/node/node_inside.h"
 #include "broker/node/peer_refresh.h"
+#include "broker/node/tls_watch.h"
 #include "broker/produce/produce.h"
 #include "broker/quota/admission.h"
 #include "broker/quota/quotas.h"
@@ -233,7 +234,8 @@ static int64_t node_run_due(struct node *node)
     const struct replicas *replicas = node->replicas;
     struct added_directories *added = &private_of(node)->added;
     int64_t next = subscribers_turn(node);
-    next = sooner_ms(next, revocation_turn(node));
+    revocation_turn(node);
+    if (node->index == 0) next = sooner_ms(next, tls_watch_turn(node));
     next = sooner_ms(next, disks_turn(node));
     next = sooner_ms(next, replicas_turn(node));
     if (replicas->followers != NULL || !list_empty(&replicas->reviewed))
@@ -263,6 +265,8 @@ static void node_turn_end(struct shard *shard)
         private_of(node)->next_ms =
             node->index == 0 ? logs_turn(node->logs) : subscribers_turn(node);
         private_of(node)->next_ms = sooner_ms(private_of(node)->next_ms, disks_turn(node));
+        if (node->index == 0) /* An expired certificate may be why it waits. */
+            private_of(node)->next_ms = sooner_ms(private_of(node)->next_ms, tls_watch_turn(node));
         return;
     }
     if (private_of(node)->listeners_due) listening_follow(node);

@@ -1,11 +1,8 @@
 /* revocation.c - see revocation.h. */
 #include "broker/node/revocation.h"
 
-#include "broker/node/listener_tls.h"
 #include "broker/node/node_inside.h"
 #include "broker/security/sasl_node.h"
-
-#define POLL_INTERVAL_MS 1000
 
 static struct revocation *revocation_of(struct node *node)
 {
@@ -61,49 +58,21 @@ static void check_all_shards(struct node *first)
     }
 }
 
-/* ---- revocation lists ------------------------------------------------------------------------ */
-
-static void poll_run(struct authentication_job *job)
-{
-    struct revocation *revocation = container_of(job, struct revocation, poll);
-    revocation->polled_loads = listener_tls_refresh_lists(node_of(job->shard));
-}
-
-static void poll_done(struct authentication_job *job)
-{
-    struct revocation *revocation = container_of(job, struct revocation, poll);
-    revocation->lists = REVOCATION_WAITING;
-    revocation->poll_ms = io_now_ms(job->shard->io) + POLL_INTERVAL_MS;
-    if (revocation->polled_loads != revocation->loads) check_all_shards(node_of(job->shard));
-    revocation->loads = revocation->polled_loads;
-}
-
 void revocation_follow_listeners(struct node *first)
 {
-    struct revocation *revocation = revocation_of(first);
     bool secured = false;
     for (uint32_t i = 0; i < first->options.listener_count; i++)
         secured = secured || first->options.listeners[i].protocol != LISTENER_PLAINTEXT;
-    if (!secured) return;
-    if (revocation->lists == REVOCATION_NO_LISTS && listener_tls_has_lists(first))
-        revocation->lists = REVOCATION_WAITING;
-    revocation->loads = 0; /* New stores count their loads from the start. */
-    check_all_shards(first);
+    if (secured) check_all_shards(first);
 }
 
-int64_t revocation_turn(struct node *node)
+void revocation_turn(struct node *node)
 {
     struct revocation *revocation = revocation_of(node);
-    if (revocation->due) {
-        revocation->due = false;
-        authentication_recheck_all(node->shard);
-        forget_deletions(revocation);
-    }
-    if (revocation->lists != REVOCATION_WAITING || process_closing(node->process)) return INT64_MAX;
-    if (io_now_ms(node->io) < revocation->poll_ms) return revocation->poll_ms;
-    revocation->lists = REVOCATION_POLLING;
-    authentication_submit(&revocation->poll, IO_COMPUTE_AUTH);
-    return INT64_MAX;
+    if (!revocation->due) return;
+    revocation->due = false;
+    authentication_recheck_all(node->shard);
+    forget_deletions(revocation);
 }
 
 /* ---- lifetime -------------------------------------------------------------------------------- */
@@ -118,8 +87,6 @@ void revocation_init(struct node *node)
 
 void revocation_attach(struct node *node)
 {
-    revocation_of(node)->poll =
-        (struct authentication_job){.shard = node->shard, .run = poll_run, .done = poll_done};
     authentication_set_check(node->shard, check_login);
 }
 

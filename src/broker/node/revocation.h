@@ -20,12 +20,6 @@ struct revocation {
     struct arena arena;
     struct letter notice; /* From the first shard. */
     _Atomic bool notice_posted;
-
-    /* The first shard watches the files with revocation lists. */
-    struct authentication_job poll;
-    enum { REVOCATION_NO_LISTS, REVOCATION_WAITING, REVOCATION_POLLING } lists;
-    int64_t poll_ms;
-    uint32_t loads, polled_loads;
 };
 
 void revocation_init(struct node *node);
@@ -34,8 +28,7 @@ void revocation_free(struct node *node);
 
 void revocation_follow(struct node *node, const struct image_change *change);
 
-/* The listeners' stores or users may have changed. */
+/* The listeners' stores, revocation lists or users may have changed. */
 void revocation_follow_listeners(struct node *first);
 
-/* Returns when to call it next. */
-int64_t revocation_turn(struct node *node);
+void revocation_turn(struct node *node);

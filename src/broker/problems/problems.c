@@ -10,6 +10,7 @@
 #include "broker/raft/raft.h"
 #include "broker/security/authorizer.h"
 #include "broker/security/sasl_node.h"
+#include "broker/security/tls_table.h"
 #include "broker/security/token_users.h"
 #include "broker/tier/tier.h"
 #include "broker/tier_options.h"
@@ -156,6 +157,16 @@ static void check_logins(struct subject subject, const struct node *node)
     }
 }
 
+static void check_stores(struct subject subject, const struct node *node)
+{
+    if (node->process->tls == NULL) return;
+    list_foreach (link, &node->process->tls->refusals) {
+        const struct tls_refusal *refusal = container_of(link, struct tls_refusal, link);
+        subject.may_pass = !refusal->unusable; /* A rolling restart is how to confirm it. */
+        report(subject, PROBLEM_TLS_STORE_REFUSED, "%s", refusal->text);
+    }
+}
+
 void problems_of_node(struct node *node, struct problem_sink *sink)
 {
     struct subject subject = {.sink = sink, .topic = VIEW_EMPTY, .partition = -1};
@@ -168,6 +179,7 @@ void problems_of_node(struct node *node, struct problem_sink *sink)
     check_group_readers(subject, node);
     check_clock(subject, node);
     check_logins(subject, node);
+    check_stores(subject, node);
 }
 
 /* ---- replicas -------------------------------------------------------------------------------- */

@@ -326,6 +326,20 @@ static bool read_set(struct settings *settings, const char *text)
     return false;
 }
 
+static bool keep_unresolved(struct settings *settings)
+{
+    for (uint32_t i = 0; i < settings->given.count; i++) {
+        const struct property *property = &settings->given.items[i];
+        if (!providers_has_variable(property->value) ||
+            properties_set(&settings->unresolved, property->name, property->value,
+                           settings->config) == PROPERTIES_OK)
+            continue;
+        settings_report(settings, SAY_ERROR, property, "out of memory");
+        return false;
+    }
+    return true;
+}
+
 bool settings_load(struct settings *settings,
                    const struct settings_source *source,
                    struct arena *config,
@@ -336,6 +350,7 @@ bool settings_load(struct settings *settings,
     for (uint32_t i = 0; i < source->set_count; i++)
         if (!read_set(settings, source->set[i])) return false;
     java_options_export(config);
+    if (!keep_unresolved(settings)) return false;
     const struct property *failed;
     const char *error = providers_resolve(&settings->given, config, &failed);
     if (error != NULL) {

@@ -28,6 +28,7 @@ struct settings {
     struct arena *config;
     const struct say *say;
     struct properties given;
+    struct properties unresolved; /* Those with config provider variables, as they were written. */
     const char *file;
     bool secured;     /* The node serves or uses TLS or SASL. */
     bool wrong;       /* An error was said. */

@@ -139,7 +139,7 @@ static const struct security_advice tls_advice[] = {
                              "use the port of an SSL or SASL_SSL listener, or the listener's own security.protocol"                                                                 },
     [TLS_PROBLEM_EXPIRED] =
         {"tls-expired",
-                             "renew the certificate and reload the broker's keystore; also check this machine's clock"                                                              },
+                             "put a renewed certificate in the broker's keystore; also check this machine's clock"                                                                  },
     [TLS_PROBLEM_HOST_NAME] =
         {"tls-host-name",
                              "use a name of the certificate in bootstrap.servers and advertised.listeners, or issue a certificate with this host as a subject alternative name"     },

@@ -23,6 +23,7 @@
 #include "broker/monitoring/stats.h"
 #include "broker/node/ipv6_loopback.h"
 #include "broker/node/listener_security.h"
+#include "broker/node/listener_tls.h"
 #include "broker/provision/empty_voters.h"
 #include "broker/raft/raft.h"
 #include "broker/raft/subscriber.h"
@@ -300,6 +301,7 @@ static enum cli_exit open_node(struct start *start)
     start->node = node_start(&options);
     stopping.node = start->node;
     if (start->node == NULL) return CLI_FAILED;
+    listener_tls_follow_variables(start->node, &start->settings.unresolved);
     if (node_error(start->node) == 0) /* A refusal stands alone. */
         say(&start->say, SAY_INFO, SAY_IN_START, "starting dohle " DOHLE_VERSION ", commit %s",
             version_commit);

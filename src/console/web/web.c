@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
+#include "broker/node/listener_tls.h"
 #include "console/web/web_call.h"
 #include "console/web/web_schemas.h"
 #include "core/config.h"
@@ -139,7 +140,6 @@ static bool configure_https(struct settings *settings, struct console_options *o
     struct view path = settings_value(settings, setting);
     struct view wanted = settings_value(settings, "dohle.console.listener.name");
     int best = 0;
-    if (path.size > 0) options->tls_pem_path = (const char *)path.data;
     for (uint32_t i = 0; i < settings->listener_count; i++) {
         const struct node_listener *listener = &settings->listeners[i];
         if (listener->controller || !listener_uses_tls(listener->protocol)) continue;
@@ -147,6 +147,7 @@ static bool configure_https(struct settings *settings, struct console_options *o
         if (rank > best) options->tls_listener = listener->name;
         best = MAX(best, rank);
     }
+    if (path.size > 0) options->tls_listener = LISTENER_TLS_CONSOLE;
     if (path.size > 0 || best > 0) return true;
     if (settings->controller_only) {
         say(settings->say, SAY_WARN, SAY_IN_CONFIG,

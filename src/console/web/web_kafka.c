@@ -4,7 +4,7 @@
 
 #include "broker/api.h"
 #include "broker/audit/audit_line.h"
-#include "console/web/web_call.h"
+#include "console/web/web_trust.h"
 #include "core/config.h"
 #include "gen/api_versions_response.h"
 #include "sys/clock.h"
@@ -24,26 +24,20 @@ static const char allowed[] =
     "AlterShareGroupOffsets,DeleteShareGroupOffsets,DescribeClientQuotas,AlterClientQuotas,"
     "ListPartitionReassignments";
 
-/* Without the keystore: the node's certificate would give the user the node's principal. */
 static bool open_tls(struct web_call *call)
 {
-    static const enum tls_setting used[] = {
-        TLS_TRUSTSTORE_TYPE,         TLS_TRUSTSTORE_LOCATION,     TLS_TRUSTSTORE_PASSWORD,
-        TLS_TRUSTSTORE_CERTIFICATES, TLS_ENDPOINT_IDENTIFICATION, TLS_CRL_LOCATION};
     struct web *web = call->web;
-    struct tls_settings settings = {.client = true};
+    struct tls_settings settings;
     struct tls_error error = {0};
-    for (int i = 0; i < TLS_SETTING_COUNT; i++)
-        settings.values[i] = VIEW_NULL;
-    for (size_t i = 0; i < ARRAY_SIZE(used); i++)
-        settings.values[used[i]] =
-            web_setting(web->settings, call->route.listener, tls_setting_name(used[i]));
-    if (!tls_settings_apply_java(&settings, &call->arena, &error))
+    if (!web_trust(call, call->route.listener, &settings, &error))
         return console_fail(call->http, 500, "%s", error.text);
     pthread_mutex_lock(&web->lock);
-    if (web->tls == NULL || !tls_context_is_current(web->tls, &settings)) {
+    /* A truststore that cannot be loaded leaves the previous one in use. */
+    bool is_current = web->tls != NULL && tls_context_is_current(web->tls, &settings);
+    struct tls_context *next = is_current ? NULL : tls_context_new(&settings, &error);
+    if (next != NULL) {
         tls_context_release(web->tls);
-        web->tls = tls_context_new(&settings, &error);
+        web->tls = next;
     }
     if (web->tls != NULL) call->security.tls = tls_context_hold(web->tls);
     pthread_mutex_unlock(&web->lock);

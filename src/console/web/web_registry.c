@@ -6,6 +6,7 @@
 
 #include "broker/registry/store.h"
 #include "broker/security/auth.h"
+#include "console/web/web_trust.h"
 #include "core/config.h"
 #include "core/metadata/image.h"
 #include "net/listener.h"
@@ -155,21 +156,11 @@ static const char *set_urls(struct web_call *call,
     return NULL;
 }
 
-/* Without the keystore: the node's certificate would give the user the node's principal. */
 static const char *set_trust(struct web_call *call, const char *listener, struct tls_settings *out)
 {
     struct tls_error error = {0};
-    *out = (struct tls_settings){.client = true};
-    for (enum tls_setting i = 0; i < TLS_SETTING_COUNT; i++) {
-        bool used = (i >= TLS_TRUSTSTORE_TYPE && i < TLS_RELOADABLE_COUNT) || i == TLS_CRL_LOCATION;
-        out->values[i] =
-            used ? web_setting(call->web->settings, listener, tls_setting_name(i)) : VIEW_NULL;
-    }
-    if (!tls_settings_apply_java(out, &call->arena, &error))
-        return view_string(view_copy(&call->arena, view_of_string(error.text)));
-    for (enum tls_setting i = 0; i < TLS_SETTING_COUNT; i++)
-        out->values[i] = view_copy(&call->arena, out->values[i]);
-    return NULL;
+    if (web_trust(call, listener, out, &error)) return NULL;
+    return view_string(view_copy(&call->arena, view_of_string(error.text)));
 }
 
 /* Under the lock, because the first initialization of libcurl is not thread-safe before 7.84. */

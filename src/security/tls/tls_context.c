@@ -60,12 +60,12 @@ bool tls_value_is(struct view value, const char *text)
 
 /* ---- identity and trust ---------------------------------------------------------------------- */
 
-static X509 *issuer_of(const struct tls_store *store, X509 *certificate)
+X509 *tls_issuer_among(STACK_OF(X509) * candidates, X509 *certificate)
 {
     if (X509_self_signed(certificate, 1) == 1) return NULL;
-    for (int i = 0; i < sk_X509_num(store->chains); i++)
-        if (tls_is_issuer(sk_X509_value(store->chains, i), certificate))
-            return sk_X509_value(store->chains, i);
+    for (int i = 0; i < sk_X509_num(candidates); i++)
+        if (tls_is_issuer(sk_X509_value(candidates, i), certificate))
+            return sk_X509_value(candidates, i);
     return NULL;
 }
 
@@ -74,7 +74,7 @@ static bool add_chain(SSL_CTX *ssl, const struct tls_store *store, X509 *leaf)
     bool ordered = store->ordered && sk_X509_value(store->chains, 0) == leaf;
     X509 *at = leaf;
     for (int i = 1; i < TLS_CHAIN_LENGTH_MAX; i++) {
-        at = ordered ? sk_X509_value(store->chains, i) : issuer_of(store, at);
+        at = ordered ? sk_X509_value(store->chains, i) : tls_issuer_among(store->chains, at);
         if (at == NULL) break;
         if (!SSL_CTX_add1_chain_cert(ssl, at)) return false;
     }
@@ -116,6 +116,8 @@ static bool set_identity(struct tls_context *context,
                  ? tls_fail(error, "%s: %s", tls_setting_name(TLS_KEYSTORE_KEY), problem)
                  : tls_store_fail(settings, TLS_KEYSTORE_LOCATION, problem, error);
     }
+    context->chains = store.chains;
+    store.chains = NULL;
     tls_store_free(&store);
     return ok;
 }
@@ -244,6 +246,7 @@ struct tls_context *tls_context_release(struct tls_context *context)
     SSL_CTX_free(context->ssl);
     BIO_meth_free(context->buffers_method);
     sk_X509_pop_free(context->leaves, X509_free);
+    sk_X509_pop_free(context->chains, X509_free);
     tls_store_free(&context->trust);
     tls_revocation_free(context->revocation);
     tls_rules_free(context->rules);

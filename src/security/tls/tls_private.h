@@ -33,6 +33,7 @@ struct tls_context {
     SSL_CTX *ssl;
     BIO_METHOD *buffers_method;
     STACK_OF(X509) * leaves;           /* One for each key. */
+    STACK_OF(X509) * chains;           /* All certificates of the keystore. NULL without one. */
     struct tls_store trust;            /* Zeroed without a truststore. */
     enum tls_setting trust_setting;    /* Names the truststore. */
     struct tls_revocation *revocation; /* NULL: not checked. */
@@ -52,6 +53,8 @@ struct tls_context {
 bool tls_fail(struct tls_error *error, const char *format, ...) PRINTF(2, 3); /* Returns false. */
 const char *tls_openssl_reason(void);                   /* Of this thread's last error; constant. */
 bool tls_value_is(struct view value, const char *text); /* Ignores case. */
+/* NULL for a self-signed certificate too. `candidates` may be NULL. */
+X509 *tls_issuer_among(STACK_OF(X509) * candidates, X509 *certificate);
 
 /* tls_store.c. A store that is not configured stays zeroed. Free a store after a failure too. */
 bool tls_store_init(struct tls_store *store);
@@ -134,6 +137,13 @@ MUST_USE bool tls_rules_apply(const struct tls_rule *rules,
                               const char *name,
                               char out[TLS_NAME_BYTES]);
 
+/* tls_reload.c. Runs the handshake of two new sessions in memory. */
+bool tls_run_handshake(struct tls_session *client,
+                       struct tls_session *server,
+                       struct tls_error *error);
+
 /* tls_session.c */
+/* Before the handshake: whether the peer needs a valid certificate, whatever the settings say. */
+void tls_session_require_peer(struct tls_session *session, bool required);
 BIO_METHOD *tls_buffers_method_new(void);
 const SSL *tls_session_ssl(const struct tls_session *session);

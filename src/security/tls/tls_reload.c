@@ -50,8 +50,11 @@ bool tls_context_may_replace(const struct tls_context *old,
     return true;
 }
 
-static bool run_handshake(struct tls_session *const sides[2], struct tls_error *error)
+bool tls_run_handshake(struct tls_session *client,
+                       struct tls_session *server,
+                       struct tls_error *error)
 {
+    struct tls_session *const sides[2] = {client, server};
     uint8_t bytes[2][TLS_RECORD_BYTES];
     bool done[2] = {false, false};
     size_t size = 0;
@@ -75,7 +78,7 @@ bool tls_context_can_connect(struct tls_context *client,
                              struct tls_error *error)
 {
     struct tls_session *sides[2] = {tls_session_new(client, ""), tls_session_new(server, NULL)};
-    bool ok = sides[0] != NULL && sides[1] != NULL ? run_handshake(sides, error)
+    bool ok = sides[0] != NULL && sides[1] != NULL ? tls_run_handshake(sides[0], sides[1], error)
                                                    : tls_fail(error, "not enough memory");
     tls_session_free(sides[0]);
     tls_session_free(sides[1]);

@@ -225,6 +225,13 @@ struct tls_session *tls_session_new(struct tls_context *context, const char *hos
     return set_host(session, host) ? session : tls_session_free(session);
 }
 
+void tls_session_require_peer(struct tls_session *session, bool required)
+{
+    SSL_set_verify(session->ssl,
+                   required ? SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT : SSL_VERIFY_NONE,
+                   note_verification);
+}
+
 struct tls_session *tls_session_free(struct tls_session *session)
 {
     if (session == NULL) return NULL;

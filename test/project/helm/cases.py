@@ -263,6 +263,10 @@ def test_tls_scram_and_another_ca(release):
         install(release, values, users={"alice": "secret"})
         for files in steps[1:]:
             before = pod.container()["containerID"]
+            if files is steps[2]:  # The pods take a new certificate without an upgrade.
+                release.store_secret("birds-tls", files)
+                pod.await_log("(issuer CN=new")
+                assert pod.container()["containerID"] == before
             install(release, values, **{"birds-tls": files})
             assert pod.container()["containerID"] != before
     assert "alice" in pod.execute("dohle", "user", "list") and sorted(pod.execute("dohle", "consume", "earlier").split()) == records

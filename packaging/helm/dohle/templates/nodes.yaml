@@ -21,7 +21,7 @@ spec:
     metadata:
       labels: {{- $labels | nindent 8 }}
       {{- with include "dohle.tlsDigests" (list $ $.Values.tls.secretName) }}
-      # The nodes read the Secret only when they start.
+      # The nodes follow the Secret by themselves, but only a rolling update lets Helm wait for a step of a CA's rotation.
       annotations: {checksum/tls: {{ sha256sum . }}}
       {{- end }}
     spec:
