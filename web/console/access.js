@@ -1,6 +1,7 @@
 // ACLs, users, and who may use a topic.
 import { check, isDenied, kafka, propagated, task } from "./api.js";
 import { onCluster } from "./permissions.js";
+import { removeUserDialog } from "./remove_user.js";
 import { button, card, choice, confirmation, deleteButton, dialog, field, form, h, heading, notice, pill, previewDialog, refresh, section, table, tiles,
   unless } from "./ui.js";
 /** @import {Message} from "./api.js" */
@@ -59,7 +60,7 @@ function addDialog() {
     previewAcls({ principal, permission, host, acls: [{ operation, type, name: resource, pattern }] }, "Add"));
 }
 
-/** The ACLs that docs/security.md gives to a producer or a consumer. */
+/** The ACLs that docs/security/users.md gives to a producer or a consumer. */
 function grantDialog(topic = "") {
   /** @param {string} label @param {string} name @param {Partial<HTMLInputElement>} properties */
   const resource = (label, name, properties) => h("div", "halves", field(label, name, properties), choice("Pattern", `${name}Pattern`, PATTERNS.slice(3)));
@@ -157,10 +158,12 @@ async function ownLogin() {
 /** @param {Page} page */
 export async function users(page) {
   const refused = await onCluster("Alter");
-  heading(page, "Users", unless(refused, button("Add user", () => passwordDialog(), "primary")));
+  heading(page, "Users", unless(refused, button("Add user", () => passwordDialog(), "primary")),
+    unless(refused, button("Remove by name", () => removeUserDialog())));
   await section(page, "Your login", ownLogin);
   await section(page, "SCRAM users", async () => table(await listUsers(), [
     ["User", (u) => u.user, (u) => visibleName(u.user)], ["Mechanisms", (u) => u.mechanisms.join(", ")],
     ["", () => NaN, (u) => unless(refused, button("Set password", () => passwordDialog(u.user)))],
+    ["", () => NaN, (u) => unless(refused, button("Remove user", () => removeUserDialog(u.user), "danger"))],
   ], "There are no SCRAM users. Users of PLAIN, certificates and single sign-on are not listed here.", page));
 }

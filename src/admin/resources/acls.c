@@ -100,6 +100,16 @@ bool acls_flatten(struct talk *talk,
     return true;
 }
 
+void acls_put_json(struct json_writer *writer, const struct access_control_entry_record *acl)
+{
+    JSON_PUT(writer, JSON_STRING("principal", acl->principal),
+             JSON_TEXT("permission", acl_name(ACL_PERMISSIONS, acl->permission_type)),
+             JSON_TEXT("operation", acl_name(ACL_OPERATIONS, acl->operation)),
+             JSON_TEXT("resourceType", acl_name(ACL_TYPES, acl->resource_type)),
+             JSON_TEXT("patternType", acl_name(ACL_PATTERNS, acl->pattern_type)),
+             JSON_STRING("resourceName", acl->resource_name), JSON_STRING("host", acl->host));
+}
+
 PRINTF(2, 3) static void add_warning(struct acls_warnings *out, const char *format, ...)
 {
     va_list arguments;

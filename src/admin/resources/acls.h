@@ -8,6 +8,7 @@
 #include "gen/delete_acls_response.h"
 #include "gen/describe_acls_request.h"
 #include "gen/describe_acls_response.h"
+#include "text/json_writer.h"
 
 struct acls {
     struct access_control_entry_record *items;
@@ -25,6 +26,9 @@ MUST_USE const struct delete_acls_response *acls_delete(struct talk *talk, const
 MUST_USE bool acls_flatten(struct talk *talk,
                            const struct describe_acls_response *response,
                            struct acls *out);
+
+/* Adds the ACL's members to the open object. */
+void acls_put_json(struct json_writer *writer, const struct access_control_entry_record *acl);
 
 /* Whether a name begins or ends with a character that a reader would not see. */
 bool acls_has_outer_space(struct view text);

@@ -46,7 +46,8 @@ static bool takes_away(const entry *denial, const entry *grant)
     return grant->permission_type == ACL_ALLOW &&
            (covers(denial, grant) || covers(grant, denial)) &&
            (denial->operation == grant->operation || denial->operation == ACL_ALL ||
-            grant->operation == ACL_ALL || denial->operation == ACL_DESCRIBE);
+            grant->operation == ACL_ALL || denial->operation == ACL_DESCRIBE ||
+            (denial->operation == ACL_DESCRIBE_CONFIGS && grant->operation == ACL_ALTER_CONFIGS));
 }
 
 /* The cluster's ACLs that may share a resource with `acls`. False: they are unknown. */
@@ -257,4 +258,25 @@ void acls_check_changes(struct talk *talk, const struct acls_changes *changes)
     if (has_group) check_readers(talk, &settings);
     if (settings.uncovered == ACCESS_DEFAULT_ALLOW) check_first_acls(talk, added, &changes->before);
     check_deletions(talk, changes, &settings);
+}
+
+static bool names_several(const entry *acl)
+{
+    return view_is(acl->principal, "User:*") || acl_groups_is_principal(acl->principal);
+}
+
+bool acls_deletion_widens_access(const entry *acl,
+                                 const struct acls *others,
+                                 const struct access_settings *settings)
+{
+    bool denies = acl->permission_type == ACL_DENY;
+    bool covered = false;
+    for (const entry *other = others->items; other < others->items + others->count; other++) {
+        covered |= covers(other, acl);
+        if (denies && (names_several(acl) || names_several(other)) && takes_away(acl, other))
+            return true;
+    }
+    /* Kafka hides its default. A needless DENY ACL does no harm, but a kept ALLOW ACL does. */
+    return !covered && (settings->uncovered == ACCESS_DEFAULT_ALLOW ||
+                        (denies && settings->uncovered == ACCESS_DEFAULT_UNKNOWN));
 }

@@ -19,3 +19,9 @@ struct acls_changes {
 /* The same for any ACLs, but without acls_find_mistakes(). It also warns if a deletion opens a
  * resource to everyone, or takes a permission from the caller. It sends one request. */
 void acls_check_changes(struct talk *talk, const struct acls_changes *changes);
+
+/* Whether some login could gain access if the ACL were deleted and only `others` remained. */
+struct access_settings;
+bool acls_deletion_widens_access(const struct access_control_entry_record *acl,
+                                 const struct acls *others,
+                                 const struct access_settings *settings);

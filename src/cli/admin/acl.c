@@ -1,11 +1,13 @@
 /* acl.c - `dohle acl add`, `list` and `remove`. */
-#include "core/acl/acl.h"
+#include "cli/admin/acl.h"
 
 #include <stdlib.h>
 
 #include "admin/resources/acls_check.h"
+#include "admin/resources/quota_text.h"
 #include "broker/security/authorizer.h"
 #include "cli/client/talk_open.h"
+#include "core/acl/acl.h"
 #include "text/json_writer.h"
 #include "text/table.h"
 
@@ -21,7 +23,7 @@ static struct view visible(char cell[TABLE_CELL_BYTES], struct view name)
     return table_format(cell, "\"%.*s\"", (int)name.size, (const char *)name.data);
 }
 
-/* `done`: "added", "would add", "removed", or NULL in a listing. */
+/* `done`: "added", "would add", a removal_verb(), or NULL in a listing. */
 static void print(struct cli *cli, const struct access_control_entry_record *acl, const char *done)
 {
     struct out *out = &cli->out;
@@ -29,12 +31,11 @@ static void print(struct cli *cli, const struct access_control_entry_record *acl
     const char *operation = acl_name(ACL_OPERATIONS, acl->operation);
     const char *type = acl_name(ACL_TYPES, acl->resource_type);
     if (cli_has(cli, "json")) {
-        JSON_LINE(out, JSON_STRING("principal", acl->principal),
-                  JSON_TEXT("permission", permission), JSON_TEXT("operation", operation),
-                  JSON_TEXT("resourceType", type),
-                  JSON_TEXT("patternType", acl_name(ACL_PATTERNS, acl->pattern_type)),
-                  JSON_STRING("resourceName", acl->resource_name), JSON_STRING("host", acl->host),
-                  JSON_IF(done != NULL, JSON_TEXT("done", done)));
+        struct json_writer writer = {.out = out};
+        JSON_PUT(&writer, JSON_OBJECT(NULL));
+        acls_put_json(&writer, acl);
+        JSON_PUT(&writer, JSON_IF(done != NULL, JSON_TEXT("done", done)));
+        json_writer_end_line(&writer);
         return;
     }
     const struct table_column columns[] = {TABLE_LEFT("", 0), TABLE_LEFT("", 6),
@@ -183,9 +184,85 @@ static int run_add(struct cli *cli)
     return run_change(cli, add);
 }
 
+/* ---- removing all that names a principal ----------------------------------------------------- */
+
+static void print_item(struct cli *cli, struct view user, const struct removal_item *item)
+{
+    struct out *out = &cli->out;
+    const char *verb = removal_verb(item->state);
+    switch (item->kind) {
+    case REMOVAL_ACL: print(cli, item->acl, verb); return;
+    case REMOVAL_QUOTA:
+        out_format(out, "%s the quotas of ", verb);
+        quota_text_put(out, item->quota);
+        return;
+    case REMOVAL_CREDENTIAL:
+        out_format(out, "%s the %s credential of ", verb, sasl_mechanism_name(item->mechanism));
+        out_literal(out, user);
+        break;
+    case REMOVAL_TOKEN:
+        out_format(out, "%s the delegation token ", verb);
+        out_escaped(out, item->token->token_id);
+        break;
+    }
+    out_char(out, '\n');
+}
+
+static void print_removal(struct cli *cli, const struct removal *plan)
+{
+    if (cli_has(cli, "json") && !plan->user.null) {
+        removal_put_json(&(struct json_writer){.out = &cli->out}, plan);
+        out_char(&cli->out, '\n');
+        return;
+    }
+    for (size_t i = 0; i < plan->count; i++)
+        print_item(cli, plan->user, &plan->items[i]);
+}
+
+int acl_run_removal(struct talk *talk, struct removal *plan)
+{
+    struct cli *cli = talk->cli;
+    bool previews = cli_has(cli, "dry-run") || plan->planned_count == 0;
+    if (previews || !cli_has(cli, "yes")) print_removal(cli, plan);
+    if (!previews) {
+        enum cli_exit confirmed = cli_confirm(cli, "Remove these?");
+        if (confirmed != CLI_OK) return (int)confirmed;
+        bool done = removal_execute(talk, plan);
+        print_removal(cli, plan);
+        if (!done) return cli_fail(cli, CLI_FAILED, "the lines with \"would remove\" are not done");
+    }
+    if (cli_has(cli, "dry-run") || (!plan->keeps_grants && plan->planned_count > 0)) return CLI_OK;
+    return cli_fail(cli, CLI_FAILED, "%s; to remove the kept ACLs too, add --force",
+                    plan->planned_count > 0 ? "an ALLOW ACL remains" : "nothing was removed");
+}
+
+static int remove_principal(struct talk *talk, void *context)
+{
+    struct removal plan;
+    (void)context;
+    return removal_plan_acls(talk, view_of_string(talk->cli->words[0]), cli_has(talk->cli, "force"),
+                             &plan)
+               ? acl_run_removal(talk, &plan)
+               : CLI_FAILED;
+}
+
 static int run_remove(struct cli *cli)
 {
-    return run_change(cli, remove_acls);
+    struct view type;
+    struct view name;
+    if (cli->word_count == 2)
+        return cli_fail(cli, CLI_USAGE,
+                        "add a resource such as topic:orders, or give only the principal");
+    if (cli->word_count > 2)
+        return cli_has(cli, "dry-run") || cli_has(cli, "force")
+                   ? cli_fail(cli, CLI_USAGE, "--dry-run and --force need a principal alone")
+                   : run_change(cli, remove_acls);
+    if (cli_has(cli, "deny") || cli_has(cli, "prefixed") || cli_has(cli, "host"))
+        return cli_fail(cli, CLI_USAGE,
+                        "--deny, --prefixed and --host need operations and a resource");
+    if (!acl_split(view_of_string(cli->words[0]), &type, &name))
+        return invalid(cli, cli->words[0], ACL_PRINCIPAL_SYNTAX);
+    return talk_run(cli, remove_principal, NULL);
 }
 
 /* ---- list ------------------------------------------------------------------------------------ */
@@ -286,7 +363,8 @@ static const struct cli_option add_options[] = {
     CLI_OPTIONS_END,
 };
 
-static const struct cli_option remove_options[] = {CHANGE_OPTIONS, TALK_OPTIONS, CLI_OPTIONS_END};
+static const struct cli_option remove_options[] = {CHANGE_OPTIONS, ACL_REMOVAL_OPTIONS,
+                                                   TALK_OPTIONS, CLI_OPTIONS_END};
 
 static const struct cli_option list_options[] = {
     CLI_OPTION("principal", 0, "PRINCIPAL", "Only ACLs that name exactly this principal."),
@@ -331,12 +409,15 @@ const struct cli_command command_acl_remove = {
     .name = "acl remove",
     .destructive = true,
     .summary = "remove ACLs",
-    .arguments = CHANGE_ARGUMENTS,
+    .arguments = CHANGE_ARGUMENTS "\nPRINCIPAL [--dry-run] [--yes] [--force] [OPTIONS]",
     .about =
-        "Removes exactly the ACLs that `dohle acl add` adds with the same arguments. The exit code is 1 if one does not exist.",
+        "Removes exactly the ACLs that `dohle acl add` adds with the same arguments. The exit code is 1 if one does not exist.\n\n"
+        "With a principal alone, it shows all ACLs of that principal, and asks before it removes them. It keeps an ACL without which somebody would gain access. The exit code is 1 if an ALLOW ACL remains, or if nothing was removed.",
     .options = remove_options,
-    .words_min = 3,
+    .words_min = 1,
     .words_max = CLI_WORDS_MAX,
     .run = run_remove,
-    .examples = "dohle acl remove User:alice read topic:orders group:billing",
+    .examples = "dohle acl remove User:alice read topic:orders group:billing\n"
+                "# Remove all of bob's ACLs.\n"
+                "dohle acl remove User:bob --yes",
 };

@@ -2,11 +2,9 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "admin/tasks/quotas.h"
+#include "admin/resources/quota_text.h"
 #include "cli/client/talk_open.h"
 #include "text/json_writer.h"
-
-#define EXACT_INTEGER_MAX 9007199254740992.0
 
 struct quota_options {
     struct quotas_entity entity;
@@ -40,57 +38,21 @@ static enum cli_exit read_entity(struct cli *cli, bool required, struct quotas_e
         cli, CLI_USAGE, "specify --user, --client, --ip or one of their -defaults flags");
 }
 
-static void put_number(struct out *out, double value)
-{
-    if (value >= 0 && value < EXACT_INTEGER_MAX && (double)(long long)value == value)
-        out_format(out, "%lld", (long long)value);
-    else
-        out_double(out, value);
-}
-
-static void put_entry_json(struct out *out, const quotas_entry *entry)
-{
-    struct json_writer w = {.out = out};
-    JSON_PUT(&w, JSON_OBJECT(NULL), JSON_OBJECT("entity"));
-    for (int32_t i = 0; i < entry->entity.count; i++)
-        JSON_PUT(&w, JSON_KEY(entry->entity.items[i].entity_type),
-                 JSON_NULLABLE(NULL, entry->entity.items[i].entity_name));
-    JSON_PUT(&w, JSON_END, JSON_OBJECT("quotas"));
-    for (int32_t i = 0; i < entry->values.count; i++) {
-        JSON_PUT(&w, JSON_KEY(entry->values.items[i].key), JSON_RAW(NULL, VIEW_EMPTY));
-        put_number(out, entry->values.items[i].value);
-    }
-    json_writer_end_line(&w);
-}
-
-static void put_entry_text(struct out *out, const quotas_entry *entry)
-{
-    for (int32_t i = 0; i < entry->entity.count; i++) {
-        struct view name = entry->entity.items[i].entity_name;
-        out_text(out, i > 0 ? ", " : "");
-        out_text(out, name.null ? "default " : "");
-        out_escaped(out, entry->entity.items[i].entity_type);
-        if (name.null) continue;
-        out_char(out, ' ');
-        out_literal(out, name);
-    }
-    out_char(out, ':');
-    for (int32_t i = 0; i < entry->values.count; i++) {
-        out_char(out, ' ');
-        out_escaped(out, entry->values.items[i].key);
-        out_char(out, '=');
-        put_number(out, entry->values.items[i].value);
-    }
-    out_char(out, '\n');
-}
-
 static int list(struct talk *talk, void *filter)
 {
     struct cli *cli = talk->cli;
     struct quotas quotas;
     if (!quotas_describe(talk, filter, false, &quotas)) return CLI_FAILED;
-    for (size_t i = 0; i < quotas.count; i++)
-        (cli_has(cli, "json") ? put_entry_json : put_entry_text)(&cli->out, &quotas.items[i]);
+    for (size_t i = 0; i < quotas.count; i++) {
+        struct json_writer writer = {.out = &cli->out};
+        if (!cli_has(cli, "json")) {
+            quota_text_put(&cli->out, &quotas.items[i]);
+            continue;
+        }
+        JSON_PUT(&writer, JSON_OBJECT(NULL));
+        quota_text_put_json(&writer, &quotas.items[i]);
+        json_writer_end_line(&writer);
+    }
     if (quotas.count == 0 && !cli_has(cli, "json")) (void)fputs("no quotas\n", cli->errors);
     return CLI_OK;
 }

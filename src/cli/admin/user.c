@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "admin/resources/users.h"
+#include "cli/admin/acl.h"
 #include "cli/client/talk_open.h"
 #include "security/sasl/crypto.h"
 #include "text/json_writer.h"
@@ -124,8 +125,24 @@ static int delete_user(struct talk *talk, struct view user)
     return found ? CLI_OK : user_failed(talk, user, KAFKA_RESOURCE_NOT_FOUND);
 }
 
+static int purge(struct talk *talk, void *context)
+{
+    struct removal plan;
+    (void)context;
+    return removal_plan_user(talk, view_of_string(talk->cli->words[0]), cli_has(talk->cli, "force"),
+                             &plan)
+               ? acl_run_removal(talk, &plan)
+               : CLI_FAILED;
+}
+
 static int run_delete(struct cli *cli)
 {
+    if (cli_has(cli, "purge"))
+        return cli->word_count > 1 || cli_has(cli, "mechanism")
+                   ? cli_fail(cli, CLI_USAGE, "--purge takes one user, and no --mechanism")
+                   : talk_run(cli, purge, NULL);
+    if (cli_has(cli, "dry-run") || cli_has(cli, "force"))
+        return cli_fail(cli, CLI_USAGE, "--dry-run and --force need --purge");
     struct talk talk;
     int opened = (int)talk_open(cli, &talk), code = opened;
     for (int own = 0; opened == CLI_OK && own <= 1; own++)
@@ -185,7 +202,13 @@ static int run_list(struct cli *cli)
                "Only this mechanism (default: both).")
 
 static const struct cli_option list_options[] = {TALK_OPTIONS, CLI_OPTIONS_END};
-static const struct cli_option delete_options[] = {MECHANISM_OPTION, TALK_OPTIONS, CLI_OPTIONS_END};
+static const struct cli_option delete_options[] = {
+    MECHANISM_OPTION,
+    CLI_FLAG("purge", 0, "Also remove the user's ACLs and quotas, after a preview."),
+    ACL_REMOVAL_OPTIONS,
+    TALK_OPTIONS,
+    CLI_OPTIONS_END,
+};
 static const struct cli_option set_options[] = {
     CLI_OPTION("password-file", 0, "FILE", "Read the password from this file."),
     MECHANISM_OPTION,
@@ -222,13 +245,17 @@ extern const struct cli_command command_user_delete;
 const struct cli_command command_user_delete = {
     .name = "user delete",
     .destructive = true,
-    .summary = "delete the SCRAM credentials of users",
-    .arguments = "NAME... [-b HOST:PORT] [--json]",
+    .summary = "delete SCRAM credentials, or a user with its ACLs and quotas",
+    .arguments =
+        "NAME... [-b HOST:PORT] [--json]\nNAME --purge [--dry-run] [--yes] [--force] [OPTIONS]",
     .about =
-        "Dohle also closes the connections that logged in with them, and removes the delegation tokens of a user who has no credential left. The ACLs remain.",
+        "Deletes the SCRAM credentials. Dohle also closes the connections that logged in with them, and removes the delegation tokens of a user who has no credential left.\n\n"
+        "The ACLs and quotas remain, unless you add --purge. That also works for a user who logs in another way, and needs Alter and AlterConfigs on the cluster. It keeps an ACL without which somebody would gain access. The exit code is 1 if an ALLOW ACL remains, or if nothing was removed.",
     .options = delete_options,
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,
     .run = run_delete,
-    .examples = "dohle user delete alice",
+    .examples = "dohle user delete alice\n"
+                "# Remove bob with all ACLs and quotas.\n"
+                "dohle user delete bob --purge --yes",
 };

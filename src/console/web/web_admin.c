@@ -2,12 +2,15 @@
  * input has `execute`; otherwise it just runs its checks. */
 #include "admin/resources/access.h"
 #include "admin/resources/acls_check.h"
+#include "admin/resources/removal.h"
 #include "admin/resources/topics.h"
 #include "admin/resources/users.h"
 #include "admin/tasks/topic_guard.h"
+#include "base/map.h"
 #include "broker/settings/settings.h"
 #include "console/web/web_task.h"
 #include "security/sasl/crypto.h"
+#include "text/view_text.h"
 
 #define ACLS_MAX 64 /* In one call. */
 
@@ -180,5 +183,49 @@ bool web_task_set_password(struct task *task)
                 "the old password may still work with SCRAM-SHA-512; set the password again");
         return false;
     }
+    return true;
+}
+
+/* Identifies what a preview has shown. Null: out of memory. */
+static struct view digest_of(struct talk *talk, const struct removal *plan)
+{
+    struct out text;
+    out_init(&text, talk->mem);
+    removal_put_json(&(struct json_writer){.out = &text}, plan);
+    struct view digest =
+        view_format(&talk->arena, "%016llx", (unsigned long long)map_hash(0, out_so_far(&text)));
+    bool failed = text.failed || talk->arena.failed;
+    out_free(&text);
+    return failed ? VIEW_NULL : digest;
+}
+
+bool web_task_remove_user(struct task *task)
+{
+    static const char *const apis[] = {[REMOVAL_CREDENTIAL] = "AlterUserScramCredentials",
+                                       [REMOVAL_TOKEN] = "ExpireDelegationToken",
+                                       [REMOVAL_ACL] = "DeleteAcls",
+                                       [REMOVAL_QUOTA] = "AlterClientQuotas"};
+    struct json_object *input = task->call->input;
+    struct removal plan;
+    bool force = json_object_get_boolean(json_object_object_get(input, "force"));
+    if (!removal_plan_user(&task->talk, web_text(input, "user"), force, &plan)) return false;
+    struct view digest = digest_of(&task->talk, &plan);
+    if (digest.null) return refuse(task, "out of memory");
+    if (json_object_get_boolean(json_object_object_get(input, "execute"))) {
+        if (!view_equal(digest, web_text(input, "digest")))
+            return refuse(
+                task,
+                "the user has changed since the preview, so nothing was removed; open the preview again");
+        const char *announced = NULL;
+        for (const struct removal_item *item = plan.items; item < plan.items + plan.count; item++)
+            if (item->state == REMOVAL_PLANNED && apis[item->kind] != announced)
+                (void)begin_change(task, announced = apis[item->kind]);
+        if (!removal_execute(&task->talk, &plan))
+            return refuse(task,
+                          "the removal is incomplete; open the preview again to see what remains");
+    }
+    JSON_PUT(&task->result, JSON_OBJECT(NULL), JSON_STRING("digest", digest),
+             JSON_KEY(VIEW("plan")));
+    removal_put_json(&task->result, &plan);
     return true;
 }

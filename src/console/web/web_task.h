@@ -20,3 +20,4 @@ bool web_task_users(struct task *task);
 bool web_task_add_acls(struct task *task);
 bool web_task_add_partitions(struct task *task);
 bool web_task_set_password(struct task *task);
+bool web_task_remove_user(struct task *task);

@@ -458,6 +458,7 @@ bool web_task(struct web_call *call)
         {"login",          web_task_login         },
         {"topic-access",   web_task_topic_access  },
         {"users",          web_task_users         },
+        {"remove-user",    web_task_remove_user   },
         {"add-acls",       web_task_add_acls      },
         {"add-partitions", web_task_add_partitions},
         {"set-password",   web_task_set_password  }
