@@ -21,7 +21,7 @@
     "audit repeat route controller "
 #define ROUTE_COLUMNS " by topic key keysSince idsSince request partitions response results join "
 #define CONTROLLER_COLUMNS " step adapter forwardable useReserve errorsIn "
-#define OPERATION_COLUMNS  " permissions orClusterAction handler route order "
+#define OPERATION_COLUMNS  " permissions orClusterAction handler route order audit "
 #define GATE_COLUMNS       " feature enabled "
 
 struct name {
@@ -352,6 +352,7 @@ static void write_operation(FILE *out, struct json_object *row)
     fprintf(out, "        .api_key = API_%s,\n", snake(required(row, "name"), toupper).text);
     fprintf(out, "        .tags_at = offsetof(struct %s_request, tags),\n", name.text);
     fprintf(out, "        .handle = %s,\n", required(row, "handler"));
+    fprintf(out, "        .audit = %s,\n", optional(row, "audit", "NULL"));
     fprintf(out, "        .or_cluster_action = %s,\n", optional(row, "orClusterAction", "false"));
     write_permissions(out, row);
     write_route(out, json_object_object_get(row, "route"), name.text);
@@ -385,6 +386,9 @@ static void write_operations(FILE *table,
         write_operation(table, row);
         fprintf(header.file, "api_handler %s;\n", required(row, "handler"));
         if (join != NULL) fprintf(header.file, "void *%s(struct spread *spread);\n", join);
+        if (optional(row, "audit", NULL) != NULL)
+            fprintf(header.file, "void %s(const struct request *request, int16_t error);\n",
+                    required(row, "audit"));
     }
     fputs("};\n", table);
     fprintf(header.file, "\n#define PRIVATE_OPERATION_COUNT %zu\n", json_object_array_length(rows));

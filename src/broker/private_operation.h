@@ -15,5 +15,7 @@ struct private_operation {
     uint8_t permission_count;
     bool or_cluster_action; /* That permission replaces the others. */
     api_handler *handle;
+    /* Logs a client's request before it runs, or its denial. NULL: it changes nothing. */
+    void (*audit)(const struct request *request, int16_t error);
     struct spread_rule route;
 };

@@ -8,6 +8,8 @@
 #include <cmocka.h>
 
 #include "gen/tags/activity.h"
+#include "gen/tags/client_close.h"
+#include "gen/tags/client_list.h"
 #include "gen/tags/console_session.h"
 #include "gen/tags/disk_report.h"
 #include "gen/tags/expected_offset.h"
@@ -260,6 +262,30 @@ static void reports_have_the_released_bytes(void **state)
           "ae4e07 01 000161 000162", "7+");
 }
 
+static void connection_values_have_the_released_bytes(void **state)
+{
+    check(&wire_private_client_list_request,
+          &(struct client_list_request){true, VIEW("a"), VIEW("b")}, "ef4e07 01 000161 000162",
+          "7+");
+    check(&wire_private_client_list, &VIEW("ab"), "ef4e02 6162", "0+");
+    check(&wire_private_client_entry_item,
+          &(struct client_entry){.logged_in = true,
+                                 .of_node = true,
+                                 .port = 300,
+                                 .age_seconds = 2,
+                                 .idle_seconds = 1,
+                                 .last_api = -1,
+                                 .address = VIEW("a"),
+                                 .client_id = VIEW("b"),
+                                 .user = VIEW("c")},
+          "09 d804 04 02 ffff 0161 00 00 0162 00 00 000163", "18+");
+    check(&wire_private_client_close_request,
+          &(struct client_close_request){false, true, VIEW("a"), VIEW("b")},
+          "f04e08 00 01 000161 000162", "8+");
+    check(&wire_private_clients_closed, &(struct clients_closed){258, 3},
+          "f04e08 00000102 00000003", "8+");
+}
+
 static void stored_values_have_the_released_bytes(void **state)
 {
     check(&wire_private_stored_stamp,
@@ -336,6 +362,7 @@ int main(void)
         cmocka_unit_test(small_values_have_the_released_bytes),
         cmocka_unit_test(replication_values_have_the_released_bytes),
         cmocka_unit_test(reports_have_the_released_bytes),
+        cmocka_unit_test(connection_values_have_the_released_bytes),
         cmocka_unit_test(stored_values_have_the_released_bytes),
         cmocka_unit_test(every_layout_has_golden_bytes),
         cmocka_unit_test(an_invalid_value_leaves_the_output_unchanged),

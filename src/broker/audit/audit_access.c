@@ -1,6 +1,9 @@
-/* audit_access.c - the audit lines of changes to ACLs, users, delegation tokens and quotas. */
+/* audit_access.c - the audit lines of changes to ACLs, users, delegation tokens and quotas, and of
+ * closed connections. */
 #include "base/map.h"
+#include "broker/activity/clients.h"
 #include "broker/audit/audit_writer.h"
+#include "broker/private_operation.h"
 #include "core/acl/acl.h"
 #include "gen/alter_client_quotas_request.h"
 #include "gen/alter_client_quotas_response.h"
@@ -12,10 +15,12 @@
 #include "gen/create_delegation_token_response.h"
 #include "gen/delete_acls_request.h"
 #include "gen/delete_acls_response.h"
+#include "gen/describe_cluster_request.h"
 #include "gen/expire_delegation_token_request.h"
 #include "gen/expire_delegation_token_response.h"
 #include "gen/renew_delegation_token_request.h"
 #include "gen/renew_delegation_token_response.h"
+#include "gen/tags/client_close.h"
 #include "gen/tags/imported_credential.h"
 #include "security/sasl/crypto.h"
 
@@ -216,4 +221,23 @@ void audit_alter_client_quotas(struct audit_writer *w, const void *request, cons
         if (audit_begin(w, audit_outcome(w, entity.name, (int32_t)entity.hash)))
             put_quota(w, entry);
     }
+}
+
+void audit_client_close(const struct request *request, int16_t error)
+{
+    const struct describe_cluster_request *in = request->message;
+    struct node *node = node_of(request->shard);
+    struct client_close_request order;
+    struct audit_event event = {&request->principal, request->client_id, request->api, in,
+                                .response = &error};
+    struct audit_writer w = {.node = node, .event = &event, .log = *node->say};
+    if (!say_on(node->say, SAY_INFO, SAY_IN_AUDIT) || !client_close_request_read(in->tags, &order))
+        return;
+    if (error == KAFKA_NONE && !clients_is_valid_order(&order)) error = KAFKA_INVALID_REQUEST;
+    if (!audit_begin(&w, error)) return;
+    audit_line_format(&w.line, " close=%s", order.include_nodes ? "clients-and-nodes" : "clients");
+    if (order.user.size > 0) audit_line_field(&w.line, "user", order.user);
+    if (order.address.size > 0) audit_line_field(&w.line, "address", order.address);
+    if (order.old_password) audit_line_format(&w.line, " old-password=true");
+    audit_end(&w);
 }

@@ -71,6 +71,7 @@ static bool handle_private(struct shard *shard, struct request *request)
         error = authorize(&private_operations[i], request);
     }
     if (first == NULL) return false;
+    if (first->audit != NULL && request->subrequest == NULL) first->audit(request, error);
     if (error != KAFKA_NONE)
         api_error_reply(request, error);
     else if (request->subrequest == NULL && shard->count > 1)

@@ -100,6 +100,24 @@ const char *sasl_node_recheck(const struct node *node,
     return why;
 }
 
+/* A stored key is a hash, so its start tells it from the user's other keys. */
+static uint32_t start_of(struct view stored_key)
+{
+    return stored_key.size >= sizeof(uint32_t) ? load_be32(stored_key.data) : 0;
+}
+
+bool sasl_node_has_old_password(const struct node *node,
+                                const struct authentication *auth,
+                                struct arena *scratch)
+{
+    if (auth->token_id != NULL ||
+        (auth->mechanism != SASL_SCRAM_SHA_256 && auth->mechanism != SASL_SCRAM_SHA_512))
+        return false;
+    const struct user_scram_credential_record *now = image_credentials_scram(
+        node->image, (int8_t)auth->mechanism, authentication_user(auth), scratch);
+    return now == NULL || start_of(now->stored_key) != auth->key_start;
+}
+
 /* SCRAM looks its credential up at the first message, and the client decides when to go on. */
 static bool credential_is_unchanged(struct sasl_exchange *exchange)
 {
@@ -236,6 +254,7 @@ static void complete(struct inbound *in)
     ((struct sasl_authenticate_response *)in->response)->session_lifetime_ms = MAX(left_ms, 0);
     auth->expiry_ms = left_ms < 0 ? INT64_MAX : io_now_ms(request->shard->io) + left_ms;
     auth->mechanism = (uint8_t)exchange->mechanism;
+    auth->key_start = start_of(exchange->credential_key);
     auth->session = NULL;
     authentication_enter(auth, AUTHENTICATION_READY);
     send_token(in);

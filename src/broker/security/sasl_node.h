@@ -36,6 +36,12 @@ const char *sasl_node_recheck(const struct node *node,
                               struct authentication *auth,
                               const struct map *deleted);
 
+/* Whether the SCRAM credential of a completed SASL login has been set again since. The result is
+ * void if `scratch` has failed. Thread: the node's shard. */
+bool sasl_node_has_old_password(const struct node *node,
+                                const struct authentication *auth,
+                                struct arena *scratch);
+
 /* Why a listener has closed mechanisms, until the node closes; or NULL. Any thread. */
 const char *sasl_node_fault(const struct process *process, const char *listener);
 

@@ -22,6 +22,8 @@ extern const struct cli_command command_quota_delete;
 extern const struct cli_command command_check_broker_liveness;
 extern const struct cli_command command_check_liveness;
 extern const struct cli_command command_check_migration;
+extern const struct cli_command command_client_close;
+extern const struct cli_command command_client_list;
 extern const struct cli_command command_cluster_brokers;
 extern const struct cli_command command_cluster_describe;
 extern const struct cli_command command_cluster_health;
@@ -177,6 +179,8 @@ const struct cli_command *const cli_commands[] = {
     &command_quota_set,
     &command_quota_list,
     &command_quota_delete,
+    &command_client_list,
+    &command_client_close,
     &command_explain_access,
     &command_explain_broker,
     &command_explain_member,
@@ -218,6 +222,7 @@ const struct cli_family cli_families[] = {
     {"user", "manage SCRAM users and their passwords"},
     {"acl", "allow or deny access to topics and other resources"},
     {"quota", "limit the traffic of users and clients"},
+    {"client", "list and close the connections of clients"},
     {"cluster", "check health, rebalance replicas, and add or remove nodes"},
     {"backup", "create, list, verify and prune backups"},
     {"mirror", "keep copies of topics in a standby cluster, and fail over"},
@@ -233,7 +238,7 @@ const struct cli_group cli_groups[] = {
     {"Run a server", {"start", "format", "ready", "config"}},
     {"Work with records and topics", {"produce", "consume", "topic", "group", "schema", "txn"}},
     {"Test an application", {"run", "fault"}},
-    {"Operate a cluster", {"cluster", "top", "apply", "export", "user", "acl", "quota"}},
+    {"Operate a cluster", {"cluster", "top", "apply", "export", "user", "acl", "quota", "client"}},
     {"Back up and restore", {"backup", "restore", "mirror", "tier"}},
     {"Diagnose and repair", {"doctor", "repair", "explain", "log", "wire", "check"}},
     {"Set up your shell", {"completions", "man"}},

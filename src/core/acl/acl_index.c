@@ -277,7 +277,7 @@ struct search {
     bool covered;
 };
 
-static bool host_matches(const struct acl_network *network, const struct acl_network *address)
+bool acl_host_matches(const struct acl_network *network, const struct acl_network *address)
 {
     if (network->family == ACL_ANY_HOST) return true;
     if (network->family == ACL_NO_HOST || network->family != address->family) return false;
@@ -307,7 +307,7 @@ static void search_entry(struct search *search, const struct entry *entry)
     const struct acl_query *query = search->query;
     if (!operation_named(entry, query->operation) && !operation_implied(entry, query->operation))
         return;
-    if (!host_matches(&entry->network, &query->address)) return;
+    if (!acl_host_matches(&entry->network, &query->address)) return;
     if (entry->permission == ACL_ALLOW)
         search->allow = entry;
     else
@@ -390,7 +390,7 @@ static bool allows_some_name(struct search search, const struct entry *entry)
     struct view text = entry->resource->node.key;
     if (entry->type != query->resource_type || entry->permission != ACL_ALLOW ||
         !operation_named(entry, query->operation) ||
-        !host_matches(&entry->network, &query->address))
+        !acl_host_matches(&entry->network, &query->address))
         return false;
     if (entry->pattern == ACL_LITERAL && view_is(text, "*"))
         search_pattern(&search, ACL_LITERAL, text);
@@ -434,7 +434,7 @@ static bool restricts(const struct entry *entry, const struct acl_network *addre
 {
     if (entry->network.family == ACL_ANY_HOST || entry->network.family == ACL_NO_HOST) return false;
     return address->family == ACL_NO_HOST ||
-           host_matches(&entry->network, address) != (entry->permission == ACL_ALLOW);
+           acl_host_matches(&entry->network, address) != (entry->permission == ACL_ALLOW);
 }
 
 /* `principal` may be NULL. */

@@ -17,6 +17,9 @@ struct acl_network {
     uint8_t bytes[16];
 };
 
+/* Whether the address, or all of a block, lies in the network. */
+bool acl_host_matches(const struct acl_network *network, const struct acl_network *address);
+
 struct acl_query {
     struct view principal_type, principal_name;
     struct view groups; /* See acl_groups.h. */

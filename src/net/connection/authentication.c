@@ -126,13 +126,7 @@ void authentication_recheck(struct connection *connection)
     if (why == NULL && check != NULL && auth->principal != NULL &&
         connection->listener->protocol != LISTENER_SSL)
         why = check(connection->shard, auth);
-    if (why == NULL) return;
-    /* A waiting fetch would return later records. Any other request gets its response, since it
-     * may be the one that has deleted the credential. */
-    if (connection->fetches)
-        connection_close(connection, why);
-    else
-        connection_drain(connection, why);
+    if (why != NULL) connection_end(connection, why);
 }
 
 void authentication_recheck_all(struct shard *shard)

@@ -41,6 +41,7 @@ struct authentication {
 
     /* The handlers' own. */
     uint8_t mechanism;
+    uint32_t key_start;   /* The first bytes of the stored key of a SCRAM login. */
     struct buf *token_id; /* Of the delegation token of the login, or NULL. Released with it. */
     int64_t reauthenticate_from_ms;
     void *session;

@@ -3,13 +3,6 @@
 #include "net/connection/connection_inside.h"
 #include "net/connection/output.h"
 
-struct connection_software {
-    uint8_t name_size;
-    uint8_t version_size;
-    char name[NET_SOFTWARE_BYTES];
-    char version[NET_SOFTWARE_BYTES];
-};
-
 void connection_set_state(struct connection *connection, enum connection_state state)
 {
     static const uint8_t next[] = {
@@ -117,6 +110,7 @@ void connection_detach(struct connection *connection)
     list_remove(&connection->resume);
     input_wait_clear(connection);
     connection_set_write_blocked(connection, false);
+    connection_walk_detach(connection);
     list_remove(&connection->link);
     connection->shard->connections->count--;
 }
@@ -129,6 +123,7 @@ static void start(struct connection *connection)
         say(shard->say, SAY_DEBUG, SAY_IN_NET, "connection from %s:%u on %s opened",
             connection->address->host, connection->port, connection->listener->name);
     connection->read_ms = connection->active_ms = io_now_ms(shard->io);
+    connection->affinity.last_move_s = (uint32_t)(connection->read_ms / 1000);
     connection_attach(connection);
     connection->want = IO_READABLE;
     io_stream_watch(shard->io, connection->transport.stream, IO_READABLE, &input_events,
@@ -267,11 +262,20 @@ void connection_drain(struct connection *connection, const char *why)
     connection_close(connection, why);
 }
 
+void connection_end(struct connection *connection, const char *why)
+{
+    /* A waiting fetch would return later records. Any other request gets its response, since it
+     * may be the one that has caused this. */
+    if (connection->fetches)
+        connection_close(connection, why);
+    else
+        connection_drain(connection, why);
+}
+
 static void connection_free(struct connection *connection)
 {
-    struct mem *mem = connection->shard->mem;
-    mem_put(mem, connection->software, sizeof(*connection->software));
-    mem_put(mem, connection, sizeof(*connection));
+    connection_client_free(connection);
+    mem_put(connection->shard->mem, connection, sizeof(*connection));
 }
 
 static void returned(void *owner, struct letter *letter)
@@ -304,6 +308,7 @@ void connection_identify(const struct request *request)
     struct connection *connection = request->connection;
     const struct shard_hooks *hooks = &connection->shard->runtime->hooks;
     assert(connection->peer == CONNECTION_PEER_UNKNOWN);
+    connection_set_client_id(connection, request->client_id);
     if (connection->auth != NULL && connection->auth->state != AUTHENTICATION_READY) return;
     bool broker = connection->listener->inter_broker && hooks->is_from_broker != NULL &&
                   hooks->is_from_broker(request);
@@ -316,32 +321,4 @@ void connection_local(struct connection *connection, struct io_address *out)
     *out = (struct io_address){0};
     if (connection->transport.stream != NULL)
         io_stream_local(connection->shard->io, connection->transport.stream, out);
-}
-
-struct view connection_software_version(const struct connection *connection)
-{
-    const struct connection_software *software = connection->software;
-    return software == NULL ? VIEW_EMPTY : view_of(software->version, software->version_size);
-}
-
-static uint8_t copy_cut(char *out, struct view text)
-{
-    uint32_t size = MIN(text.size, NET_SOFTWARE_BYTES);
-    if (size > 0) memcpy(out, text.data, size);
-    return (uint8_t)size;
-}
-
-void connection_set_software(struct connection *connection, struct view name, struct view version)
-{
-    if (connection->software == NULL)
-        connection->software = mem_get(connection->shard->mem, sizeof(*connection->software));
-    if (connection->software == NULL) return; /* It is only informational. */
-    connection->software->name_size = copy_cut(connection->software->name, name);
-    connection->software->version_size = copy_cut(connection->software->version, version);
-}
-
-struct view connection_software(const struct connection *connection)
-{
-    const struct connection_software *software = connection->software;
-    return software == NULL ? VIEW_EMPTY : view_of(software->name, software->name_size);
 }

@@ -27,6 +27,29 @@ static inline bool connections_memory_above(const struct shard *shard, uint32_t 
     return mem->limit_bytes > 0 && mem_used(mem) > mem->limit_bytes / 8 * eighths;
 }
 
+/* ---- connection_client.c --------------------------------------------------------------------- */
+
+/* What a client has said about itself. The size fits the texts. */
+struct connection_client {
+    int64_t ended_ms;  /* connections.ended_ms of the shard that it has last left. */
+    uint32_t opened_s; /* Monotonic. */
+    uint8_t id_bytes, name_bytes, version_bytes;
+    char texts[]; /* The client id, and the software's name and version. */
+};
+
+struct view connection_client_id(const struct connection *connection);
+void connection_set_client_id(struct connection *connection, struct view id);
+void connection_client_free(struct connection *connection);
+
+/* ---- connection_walk.c ----------------------------------------------------------------------- */
+
+/* The connection is about to leave connections.open. */
+void connection_walk_detach(struct connection *connection);
+
+/* Whether it has left its last shard before an order to end connections was carried out there, and
+ * has arrived here afterwards. */
+bool connection_walk_missed(const struct connection *connection);
+
 /* ---- connection_move.c ----------------------------------------------------------------------- */
 
 /* Start to move it to shard `target`. False: it cannot move now. */

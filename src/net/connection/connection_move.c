@@ -60,6 +60,8 @@ static void arrived(void *owner, struct letter *letter)
         connection_close(connection, NULL);
     else if (atomic_load_explicit(&connection->listener->removed, memory_order_relaxed))
         connection_drain(connection, CONNECTION_LISTENER_REMOVED); /* It has missed the drain. */
+    else if (connection_walk_missed(connection))
+        connection_end(connection, "it changed shards while an administrator closed connections");
     else
         authentication_recheck(connection); /* Both shards may have checked during the move. */
 }
@@ -72,6 +74,7 @@ static void depart(struct connection *connection)
         connection->address->host, connection->port, shard->index, target->index);
     connection_set_state(connection, CONNECTION_IN_TRANSIT);
     connection_detach(connection);
+    if (connection->client != NULL) connection->client->ended_ms = shard->connections->ended_ms;
     input_wait_watch_changes(connection, 0);
     connection->want = connection->holds = 0;
     transport_give(shard, &connection->transport);

@@ -2,6 +2,7 @@
 #define RIG_HANDLERS 2
 #include "test/rig/net.h"
 
+#include "net/connection/connection_walk.h"
 #include "net/subrequest.h"
 
 enum { PRODUCE = 0, HEARTBEAT = 12 };
@@ -352,6 +353,47 @@ static void a_connection_that_arrives_after_its_listener_was_removed_is_closed(v
     assert_int_equal(last_served, AFFINITY_SAMPLE_REQUESTS);
 }
 
+static void a_walk_goes_on_after_a_departure_and_visits_an_arrival(void **state)
+{
+    struct fixture *f = *state;
+    struct shard *source = f->rig.peers[1];
+    struct shard *target = f->rig.peers[2];
+    struct connection_walk left;
+    struct connection_walk reached;
+    struct connection_facts facts;
+    connection_walk_begin(source, &left);
+    connection_walk_begin(target, &reached);
+    assert_true(connection_walk_next(source, &left, &facts));
+    uint16_t port = facts.port;
+    exchange(f, AFFINITY_SAMPLE_REQUESTS);
+    assert_false(connection_walk_next(source, &left, &facts));
+    assert_true(connection_walk_next(target, &reached, &facts));
+    assert_true(facts.port == port && facts.last_api == PRODUCE);
+    connection_walk_end(&left);
+    connection_walk_end(&reached);
+}
+
+static void a_connection_that_slips_between_two_walks_is_closed(void **state)
+{
+    struct fixture *f = *state;
+    reach_transit(f);
+    int64_t now_ms = io_now_ms(f->rig.peers[1]->io);
+    for (uint32_t i = 0; i < RIG_SHARDS; i++)
+        connection_walk_note_ended(f->rig.peers[i], now_ms);
+    run_until_closed(f);
+    assert_int_equal(last_served, AFFINITY_SAMPLE_REQUESTS);
+}
+
+static void a_connection_that_a_walk_has_spared_may_move(void **state)
+{
+    struct fixture *f = *state;
+    int64_t now_ms = io_now_ms(f->rig.peers[1]->io);
+    for (uint32_t i = 0; i < RIG_SHARDS; i++)
+        connection_walk_note_ended(f->rig.peers[i], now_ms);
+    exchange(f, AFFINITY_SAMPLE_REQUESTS + 1);
+    assert_int_equal(current_shard(f), 2);
+}
+
 static void removing_the_listener_ends_a_move(void **state)
 {
     struct fixture *f = *state;
@@ -397,6 +439,9 @@ int main(void)
         TEST(a_cancellation_may_cross_the_response),
         TEST(input_in_transit_holds_the_watermark),
         TEST(a_connection_that_arrives_after_its_listener_was_removed_is_closed),
+        TEST(a_walk_goes_on_after_a_departure_and_visits_an_arrival),
+        TEST(a_connection_that_slips_between_two_walks_is_closed),
+        TEST(a_connection_that_a_walk_has_spared_may_move),
         TEST(removing_the_listener_ends_a_move),
         TEST(a_node_is_not_quiet_while_a_connection_is_in_transit),
     };

@@ -82,7 +82,7 @@ struct input_wait {
 
 /* Which shard a connection addresses. Maintained by connection_affinity.c. */
 struct connection_affinity {
-    uint32_t last_move_s; /* Monotonic; valid after the first attempt to move. */
+    uint32_t last_move_s; /* Monotonic: of the last attempt to move, or else of the opening. */
     uint8_t home;         /* The shard that got it when it was accepted. */
     uint8_t sampled;      /* Requests in the current sample. */
     uint8_t candidate;    /* The only shard that may own most of them, */
@@ -110,12 +110,13 @@ struct connection {
     bool fetches       : 1; /* It has carried a Fetch or a ShareFetch. */
     unsigned peer      : 2; /* enum connection_peer */
     unsigned reconnect : 3; /* enum connection_reconnect */
-    uint8_t want;           /* What the stream is watched for: a set of enum io_ready. */
-    uint8_t holds;          /* A set of enum connection_hold. */
-    bool write_blocked;     /* The stream took less than all; wait until it is writable. */
-    bool pausable;          /* It is not known to carry only cluster traffic. */
-    bool input_ended;       /* The client has closed or reset it (hangup.c). */
-    bool growing; /* A job copies `input` to a larger buffer: it is not read and not freed. */
+    bool growing : 1;   /* A job copies `input` to a larger buffer: it is not read and not freed. */
+    uint8_t last_api;   /* The key of its last request, if it has `client`. */
+    uint8_t want;       /* What the stream is watched for: a set of enum io_ready. */
+    uint8_t holds;      /* A set of enum connection_hold. */
+    bool write_blocked; /* The stream took less than all; wait until it is writable. */
+    bool pausable;      /* It is not known to carry only cluster traffic. */
+    bool input_ended;   /* The client has closed or reset it (hangup.c). */
     const char *drain_reason;  /* DRAINING: for the log. */
     struct prefetch *prefetch; /* A job reads the file range at the head of `output`; or NULL. */
 
@@ -135,10 +136,11 @@ struct connection {
     int64_t muted_ms;        /* The sum of all mutes up to then. */
     struct shard_timer wake; /* Ends a mute, or cancels a move. */
     struct shard_timer idle;
-    struct connection_software *software; /* NULL until the client has named it. */
-    struct authentication *auth;          /* NULL on a PLAINTEXT listener, and once closed. */
+    struct connection_client *client; /* NULL until its first request. */
+    struct authentication *auth;      /* NULL on a PLAINTEXT listener, and once closed. */
 };
 _Static_assert(sizeof(struct connection) <= 424, "this and its stream are an idle client's cost");
+_Static_assert(NET_API_KEYS_MAX <= UINT8_MAX + 1, "a key fits in last_api");
 
 /* Implemented by the request layer. */
 struct connection_request_ops {
@@ -161,6 +163,8 @@ struct connections {
     struct list resume;  /* Their buffered frames may be handled now. */
     struct list held;    /* Their waiting input is checked in the next iteration. */
     struct list blocked; /* Others that wait for the receive budget or for shard_hold(). */
+    struct list walks;   /* Of struct connection_walk. */
+    int64_t ended_ms;    /* The latest `ordered_ms` of connection_walk_note_ended(). */
     uint32_t count;      /* Of `open`. */
     uint32_t rejected_count;
     uint32_t write_blocked_count;
@@ -227,10 +231,14 @@ void connection_reject(struct connection *connection, int64_t until_ms);
  * done before it read on. `why` is a literal for the log. */
 void connection_drain(struct connection *connection, const char *why);
 
+/* Drain it, or close it if a waiting fetch could still return records. */
+void connection_end(struct connection *connection, const char *why);
+
 /* Free a closed connection, or send it to the listener's shard to be freed. */
 void connection_release(struct connection *connection);
 
-/* Find out from a request's header who has connected, while that is UNKNOWN. */
+/* Find out from a request's header who has connected, while that is UNKNOWN. Keeps the client id.
+ */
 void connection_identify(const struct request *request);
 
 /* Start no request before `until_ms`. */

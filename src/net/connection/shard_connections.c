@@ -14,6 +14,7 @@ void connections_init(struct shard *shard, const struct connection_request_ops *
     list_init(&all->resume);
     list_init(&all->held);
     list_init(&all->blocked);
+    list_init(&all->walks);
     list_init(&all->spare_chunks);
     shard_timer_init(&all->stall_check, stalled_clients_check);
 }

@@ -196,6 +196,7 @@ void request_begin(struct connection *connection, struct buf *buf, struct view f
         request_free(request);
         return;
     }
+    connection->last_api = (uint8_t)handler->api_key;
     if (UNLIKELY(connection->peer == CONNECTION_PEER_UNKNOWN)) connection_identify(request);
     pipeline_append(request->connection, request);
     request->parked = &in;

@@ -144,7 +144,8 @@ def users_acls_and_quotas():
         shell.write("password.txt", "secret\n")
         shell.example("user set", "alice")
         shell.example("user list", "alice")
-        shell.example("user delete", "alice")
+        shell.run("dohle quota set --user bob producer_byte_rate=1000")
+        shell.example("user delete", "alice", "removed the quotas")
         shell.write("users.txt", EXPORTED_USER)
         shell.example("user import", "imported .*alice")
         shell.example("acl add", "billing", "logs-")
@@ -152,10 +153,12 @@ def users_acls_and_quotas():
         shell.example("user whoami", "User:ANONYMOUS")
         shell.example("topic access", "User:alice")
         shell.example("explain access", "(?i)denied")
-        shell.example("acl remove", "billing")
+        shell.example("acl remove", "billing", "removed .*logs-")
         shell.example("quota set", "set producer_byte_rate")
         shell.example("quota list", "1048576")
         shell.example("quota delete", "deleted")
+        shell.example("client list", "ANONYMOUS", "no connections")
+        shell.example("client close", "closed 0")
 
 
 def a_node_and_its_files():

@@ -97,6 +97,8 @@ ROWS = [
     Row("quota set --user ann producer_byte_rate=9999"),
     Row("quota list", "9999"),
     Row("quota delete --user ann producer_byte_rate"),
+    Row("client list", "ANONYMOUS"),
+    Row("client close --user ann", "closed 0"),
     Row("apply -", "applied 4 changes", data="""{topics: {d: {records: [value: a]}}, quotas: [{user: d, producer_byte_rate: 9}],
                                                  acls: [{principal: "User:d", allow: read, topic: d}]}"""),
     Row("consume d", r"\Aa\n(?!a\n)"),

@@ -73,6 +73,8 @@ CARRIERS = {
 CASES = {
     "ActivityRequest": (b"t", "ActivityEntries"),
     "AssignmentCondition": (b"\1", None),
+    "ClientCloseRequest": (b"\0\0\0\6nobody\0\0", "ClientsClosed"),
+    "ClientListRequest": (bytes(5), "ClientList"),
     "ConsoleSessionRequest": (bytes(33), "ConsoleSession"),
     "DesignatedLeader": (struct.pack(">i", 1), None),
     "DiskReportRequest": (b"", "DiskReport"),
@@ -239,8 +241,11 @@ def combinations(place):
 
 
 def effective(names):
-    """RemoteReportRequest does nothing without topics. ProduceCondition removes the mark of the batch that RestorePosition needs."""
-    return names - {"RemoteReportRequest"} - ({"RestorePosition"} if "ProduceCondition" in names else set())
+    """ActivityRequest is filtered instead of denied, and RemoteReportRequest does nothing without topics.
+
+    ProduceCondition removes the mark of the batch that RestorePosition needs.
+    """
+    return names - {"ActivityRequest", "RemoteReportRequest"} - ({"RestorePosition"} if "ProduceCondition" in names else set())
 
 
 def test_no_tag_unlocks_another(ask):
