@@ -4,6 +4,7 @@
 #include <stdatomic.h>
 
 #include "broker/broker.h"
+#include "broker/growth.h"
 #include "gen/problems.h"
 #include "log/directory/activity.h"
 
@@ -40,6 +41,7 @@ struct disks {
     int64_t refresh_ms;       /* The next one is not earlier. */
     int64_t shutdown_warn_ms; /* The same for the warning; 0: the node is not stopping. */
     _Atomic bool changed;     /* A shard has a new condition or symptom. */
+    struct growth growth;
     uint32_t count;
     struct disk items[];
 };
@@ -87,6 +89,7 @@ void disks_close(struct node *node)
 {
     if (node->disks == NULL) return;
     io_set_disks(node->io, NULL, 0);
+    growth_close(&node->disks->growth, node);
     node->disks = mem_put(node->mem, node->disks, disks_size(node->disks->count));
 }
 
@@ -128,6 +131,11 @@ enum disk_condition disks_worst(const struct node *node)
 int64_t disks_slow_ms(const struct node *node)
 {
     return node->disks->items[0].health.options.slow_ms;
+}
+
+int64_t disks_growth_bytes_per_hour(const struct node *node, const struct log *log)
+{
+    return growth_bytes_per_hour(&node->disks->growth, node, log);
 }
 
 uint32_t disks_changes(const struct node *node)
@@ -273,6 +281,7 @@ int64_t disks_turn(struct node *node)
     struct disks *disks = node->disks;
     if (disks->resting && !disks->changed && !has_activity(node)) return INT64_MAX;
     int64_t now_ms = io_now_ms(node->io), next_ms = INT64_MAX;
+    growth_turn(&disks->growth, node);
     for (uint32_t i = 0; i < disks->count; i++)
         next_ms = sooner_ms(next_ms, poll_disk(node, i, now_ms));
     if (disks->changed && atomic_exchange(&disks->changed, false)) {

@@ -8,6 +8,7 @@
 
 #include "core/disk/disk_report.h"
 
+struct log;
 struct node;
 
 /* After the logs are open. False: no memory. */
@@ -28,6 +29,9 @@ enum disk_condition disks_worst(const struct node *node);
 
 /* dohle.disk.slow.ms. A directory with recent slow syncs reports at least this latency. */
 int64_t disks_slow_ms(const struct node *node);
+
+/* How fast one of this shard's logs grows; see growth.h. */
+int64_t disks_growth_bytes_per_hour(const struct node *node, const struct log *log);
 
 /* Counts the changes of conditions and symptoms. */
 uint32_t disks_changes(const struct node *node);

@@ -24,9 +24,11 @@
 #include "gen/tags/heal_set_aside.h"
 #include "gen/tags/imported_credential.h"
 #include "gen/tags/least_epoch.h"
+#include "gen/tags/log_growth.h"
 #include "gen/tags/log_position.h"
 #include "gen/tags/login_groups.h"
 #include "gen/tags/mirrored.h"
+#include "gen/tags/node_version.h"
 #include "gen/tags/peer_evidence.h"
 #include "gen/tags/probe.h"
 #include "gen/tags/problem_list.h"
@@ -118,6 +120,11 @@ static void small_values_have_the_released_bytes(void **state)
     check(&wire_private_fetch_unsent, NULL, "a84e00", "0+");
     check(&wire_private_problem_list_request, NULL, "ae4e00", "0+");
     check(&wire_private_unopened_log, NULL, "ae4e00", "0");
+    check(&wire_private_log_growth_request, NULL, "fe4e00", "0+");
+    check(&wire_private_log_growth_list, &(int64_t){258}, "fe4e08 0000000000000102", "8+");
+    check(&wire_private_log_growth, &(int64_t){-2}, "fe4e08 fffffffffffffffe", "8+");
+    check(&wire_private_node_version_request, NULL, "ff4e00", "0+");
+    check(&wire_private_node_version, &VIEW("ab"), "ff4e04 00026162", "4+");
     check(&wire_private_disk_report, &VIEW("ab"), "904e02 6162", "0+");
     check(&wire_private_group_timeline_request, &VIEW("ab"), "924e02 6162", "0+");
     check(&wire_private_group_timeline, &VIEW("ab"), "924e02 6162", "0+");

@@ -1,15 +1,11 @@
 /* log_dirs.c - see log_dirs.h. */
 #include "admin/moves/log_dirs.h"
 
-#include <stdlib.h>
-
+#include "admin/tasks/disk_forecast.h"
 #include "admin/tasks/replica_survey.h"
 #include "core/balance/balance.h"
 #include "core/disk/disk_report.h"
 #include "core/disk/replica_limit.h"
-
-/* What may be written between the reports of two directories. */
-#define SAME_DISK_BYTES (1 << 20)
 
 struct log_dirs_call {
     struct describe_log_dirs_request request;
@@ -81,13 +77,10 @@ bool log_dirs_takes_replicas(const log_directory *directory)
     return directory->error_code == KAFKA_NONE && !directory->is_cordoned;
 }
 
-/* The protocol does not name file systems. Two equal disks that are equally full look like one,
- * until they have replicas. */
 bool log_dirs_shares_disk(const log_directory *first, const log_directory *directory)
 {
     for (const log_directory *other = first; other < directory; other++)
-        if (log_dirs_takes_replicas(other) && other->total_bytes == directory->total_bytes &&
-            llabs(other->usable_bytes - directory->usable_bytes) < SAME_DISK_BYTES)
+        if (log_dirs_takes_replicas(other) && disk_forecast_is_same_disk(other, directory))
             return true;
     return false;
 }

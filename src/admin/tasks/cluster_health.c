@@ -7,16 +7,15 @@
 
 #include "admin/tasks/readiness.h"
 #include "admin/zookeeper_mode.h"
-#include "gen/describe_configs_request.h"
-#include "gen/describe_configs_response.h"
+#include "base/sort.h"
 #include "gen/metadata_response.h"
 #include "text/json_writer.h"
 
-#define OBSERVE_MS     3000          /* An idle voter fetches twice a second. */
-#define ELECTION_MS    INT64_C(5000) /* A quorum that has no leader for longer has a problem. */
-#define POLL_FIRST_MS  10
-#define POLL_MAX_MS    200
-#define TOPIC_RESOURCE 2
+#define OBSERVE_MS    3000          /* An idle voter fetches twice a second. */
+#define ELECTION_MS   INT64_C(5000) /* A quorum that has no leader for longer has a problem. */
+#define POLL_FIRST_MS 10
+#define POLL_MAX_MS   200
+#define BROKER_NOTES  5 /* The others are for disks that will be full, and for topics. */
 
 /* The quorum at the first sample and at the last; NULL: it could not be described. */
 struct quorum_samples {
@@ -62,6 +61,61 @@ void cluster_health_name(struct health *health, enum problem problem)
     add_name(health, problem_report_of(problem, ""));
 }
 
+void cluster_health_note(struct health *health, const char *format, ...)
+{
+    if (health->note_count == CLUSTER_HEALTH_NOTES_MAX) return;
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(health->notes[health->note_count++], sizeof(*health->notes), format, arguments);
+    va_end(arguments);
+}
+
+/* ---- replicas in doubt ----------------------------------------------------------------------- */
+
+struct health_doubt {
+    struct view topic;
+    int32_t partition, broker;
+};
+
+static int compare_doubts(const void *a, const void *b)
+{
+    const struct health_doubt *one = a, *two = b;
+    if (one->partition != two->partition) return one->partition < two->partition ? -1 : 1;
+    if (one->broker != two->broker) return one->broker < two->broker ? -1 : 1;
+    return view_compare(one->topic, two->topic);
+}
+
+void cluster_health_doubt(struct health *health,
+                          struct view topic,
+                          int32_t partition,
+                          int32_t broker)
+{
+    if (health->stop.node < 0) return;
+    if (health->doubt_count == health->doubt_capacity) {
+        uint32_t capacity = MAX(2 * health->doubt_capacity, 16U);
+        struct health_doubt *more = talk_get(health->talk, capacity * sizeof(*more));
+        if (more == NULL) {
+            health->stop.count++;
+            return;
+        }
+        if (health->doubt_count > 0)
+            memcpy(more, health->doubts, health->doubt_count * sizeof(*more));
+        health->doubts = more;
+        health->doubt_capacity = capacity;
+    }
+    health->doubts[health->doubt_count++] = (struct health_doubt){topic, partition, broker};
+}
+
+bool cluster_health_has_doubt(const struct health *health,
+                              struct view topic,
+                              int32_t partition,
+                              int32_t broker)
+{
+    struct health_doubt key = {topic, partition, broker};
+    return health->doubt_count > 0 &&
+           bsearch(&key, health->doubts, health->doubt_count, sizeof(key), compare_doubts) != NULL;
+}
+
 /* ---- the brokers' reports -------------------------------------------------------------------- */
 
 /* The checks here also work with Apache Kafka, and they have the last word on these. */
@@ -76,8 +130,7 @@ static bool is_checked_here(enum problem problem)
 
 static void add_note(struct health *health, const char *text)
 {
-    if (health->note_count < CLUSTER_HEALTH_NOTES_MAX)
-        (void)snprintf(health->notes[health->note_count++], sizeof(*health->notes), "%.699s", text);
+    if (health->note_count < BROKER_NOTES) cluster_health_note(health, "%s", text);
 }
 
 static enum health_rank rank_of(const struct problem_report *report)
@@ -89,11 +142,13 @@ static enum health_rank rank_of(const struct problem_report *report)
 static void report_brokers(struct health *health)
 {
     for (const struct cluster_problem *at = health->reported.first; at != NULL; at = at->next) {
-        if (is_checked_here(problem_find(at->report.name))) continue;
+        enum problem problem = problem_find(at->report.name);
+        if (is_checked_here(problem)) continue;
         add_name(health, at->report);
+        if (problem == PROBLEM_REPLICA_DAMAGED || problem == PROBLEM_REPLICA_OFFLINE)
+            cluster_health_doubt(health, at->report.topic, at->report.partition, at->broker);
         /* A replica that is about to be fetched again will leave the ISR. */
-        if (at->report.severity == SEVERITY_ERROR ||
-            problem_find(at->report.name) == PROBLEM_REPLICA_DAMAGED)
+        if (at->report.severity == SEVERITY_ERROR || problem == PROBLEM_REPLICA_DAMAGED)
             cluster_health_problem(health, rank_of(&at->report), "%s",
                                    cluster_problems_describe(at).bytes);
         else
@@ -103,6 +158,16 @@ static void report_brokers(struct health *health)
         cluster_health_problem(
             health, HEALTH_NODE,
             "the brokers report problems in topics that this user may not describe; run the command as a user who may");
+}
+
+static void note_filling_disks(struct health *health)
+{
+    char text[sizeof(*health->notes)];
+    for (const struct disk_forecast *disk = health->filling_disks;
+         disk != NULL && health->note_count < CLUSTER_HEALTH_NOTES_MAX - 1; disk = disk->next) {
+        disk_forecast_describe(disk, text, sizeof(text));
+        cluster_health_note(health, "%s", text);
+    }
 }
 
 /* ---- the quorum ------------------------------------------------------------------------------ */
@@ -202,6 +267,13 @@ static enum problem problem_of_disk(const char *line)
     return strstr(state, "hung") != NULL ? PROBLEM_DISK_HUNG : PROBLEM_DISK_SLOW;
 }
 
+/* Id -1: all of them. */
+static void distrust_voter(struct health *health, int32_t id)
+{
+    for (int32_t i = 0; i < health->voter_count; i++)
+        if (id < 0 || health->voters[i].id == id) health->voters[i].is_reliable = false;
+}
+
 /* Dohle's leader lists the sick metadata directories, a line "node ID: ..." for each, the
  * unreachable addresses as "voter ID ...", and other problems as "quorum: ...". */
 static void report_leader_problems(struct health *health, const struct quorum_samples *quorum)
@@ -215,12 +287,18 @@ static void report_leader_problems(struct health *health, const struct quorum_sa
         const uint8_t *end = memchr(lines.data + at, '\n', lines.size - at);
         size = end == NULL ? lines.size - at : (uint32_t)(end - lines.data) - at;
         (void)snprintf(line, sizeof(line), "%.*s", (int)size, (const char *)lines.data + at);
-        if (strncmp(line, "quorum: ", 8) == 0)
+        if (strncmp(line, "quorum: ", 8) == 0) {
             report_quorum_problem(health, quorum, PROBLEM_QUORUM_DIVERGED, line);
+            distrust_voter(health, -1);
+        }
+        if (strncmp(line, "voter ", 6) == 0)
+            distrust_voter(health, (int32_t)strtol(line + 6, NULL, 10));
         if (strncmp(line, "voter ", 6) == 0 && !has_addresses)
             report_quorum_problem(health, quorum, PROBLEM_VOTER_ADDRESS_UNREACHABLE, line);
         if (strncmp(line, "node ", 5) != 0) continue;
         int32_t node = (int32_t)strtol(line + 5, NULL, 10);
+        if (problem_of_disk(line) != PROBLEM_DISK_SLOW && strstr(line, "and is recovering") == NULL)
+            distrust_voter(health, node);
         if (quorum->list == NULL ? !cluster_health_brokers_know_disks(health, node)
                                  : is_for_repair(quorum->list, node, line))
             report_quorum_problem(health, quorum, problem_of_disk(line), line);
@@ -268,6 +346,19 @@ static void report_observers(struct health *health, const struct quorum_samples 
     }
 }
 
+static void list_voters(struct health *health, const struct quorum_samples *quorum)
+{
+    int32_t count = MAX(quorum->last->current_voters.count, 0);
+    health->quorum = quorum->last;
+    health->voters = talk_get(health->talk, (size_t)count * sizeof(*health->voters));
+    for (int32_t i = 0; health->voters != NULL && i < count; i++) {
+        const struct describe_quorum_response_replica_state *voter =
+            &quorum->last->current_voters.items[i];
+        health->voters[health->voter_count++] =
+            (struct health_voter){voter->replica_id, voter_follows(quorum, voter)};
+    }
+}
+
 static void report_quorum(struct health *health, const struct quorum_samples *quorum)
 {
     if (quorum->last == NULL) {
@@ -279,6 +370,7 @@ static void report_quorum(struct health *health, const struct quorum_samples *qu
             cluster_health_name(health, PROBLEM_QUORUM_NO_LEADER);
         return;
     }
+    list_voters(health, quorum);
     report_leader_problems(health, quorum);
     report_observers(health, quorum);
     for (int32_t i = 0; i < quorum->last->current_voters.count; i++)
@@ -295,58 +387,11 @@ static void report_controller(struct health *health)
 
 /* ---- topics ---------------------------------------------------------------------------------- */
 
-static bool lacks_replicas(const struct metadata_response_metadata_response_topic *topic)
-{
-    for (int32_t i = 0; i < topic->partitions.count; i++)
-        if (replication_in_sync(&topic->partitions.items[i]) <
-            topic->partitions.items[i].replica_nodes.count)
-            return true;
-    return false;
-}
-
-/* The min.insync.replicas of the under-replicated topics, in their order. NULL: not known. */
-static const struct describe_configs_response *ask_min_isr(struct talk *talk)
-{
-    struct view key = VIEW("min.insync.replicas");
-    struct describe_configs_request request = {0};
-    const struct metadata_response *metadata = talk->metadata;
-    request.resources.items =
-        talk_get(talk, (size_t)MAX(metadata->topics.count, 0) * sizeof(*request.resources.items));
-    for (int32_t i = 0; request.resources.items != NULL && i < metadata->topics.count; i++)
-        if (lacks_replicas(&metadata->topics.items[i]))
-            request.resources.items[request.resources.count++] =
-                (struct describe_configs_request_describe_configs_resource){
-                    .resource_type = TOPIC_RESOURCE,
-                    .resource_name = metadata->topics.items[i].name,
-                    .configuration_keys = {&key, 1}
-            };
-    if (request.resources.count == 0) return NULL;
-    return talk_ask(talk, TALK_ANY,
-                    &(struct talk_question){&wire_describe_configs_request, &request, 4, NULL});
-}
-
-/* 0 if the user may not describe the topic's configs. */
-static int32_t min_isr_of(const struct describe_configs_response *configs, struct view topic)
-{
-    char text[16];
-    for (int32_t i = 0; configs != NULL && i < configs->results.count; i++) {
-        const struct describe_configs_response_describe_configs_result *result =
-            &configs->results.items[i];
-        if (result->configs.count != 1 || !view_equal(result->resource_name, topic)) continue;
-        struct view value = result->configs.items[0].value;
-        (void)snprintf(text, sizeof(text), "%.*s", (int)value.size, (const char *)value.data);
-        return (int32_t)strtol(text, NULL, 10);
-    }
-    return 0;
-}
-
 static void report_topic(struct health *health,
-                         const struct metadata_response_metadata_response_topic *topic,
-                         const struct describe_configs_response *configs)
+                         const struct metadata_response_metadata_response_topic *topic)
 {
     int size = (int)topic->name.size;
     const char *name = (const char *)topic->name.data;
-    int32_t min_isr = lacks_replicas(topic) ? min_isr_of(configs, topic->name) : 0;
     health->partitions += topic->partitions.count;
     for (int32_t i = 0; i < topic->partitions.count; i++) {
         const struct metadata_response_metadata_response_partition *p = &topic->partitions.items[i];
@@ -368,6 +413,7 @@ static void report_topic(struct health *health,
                                    "%.*s-%d is being reassigned: %d of %d replicas in sync", size,
                                    name, p->partition_index, in_sync, p->replica_nodes.count);
         } else if (in_sync < p->replica_nodes.count) {
+            int32_t min_isr = cluster_health_min_isr_of(health, topic->name, p->leader_id);
             bool rejects = p->isr_nodes.count < MIN(min_isr, p->replica_nodes.count);
             health->under_replicated++;
             cluster_health_name(health, PROBLEM_PARTITION_UNDER_REPLICATED);
@@ -405,8 +451,8 @@ static void examine(struct health *health)
 {
     struct quorum_samples quorum = {.reported = &health->reported};
     cluster_health_brokers_sample(health);
-    const struct describe_configs_response *configs = ask_min_isr(health->talk);
     if (!zookeeper_mode(health->talk)) sample_quorum(health, &quorum);
+    cluster_health_min_isr_load(health);
     int64_t observed_ms = observe(health, &quorum);
     cluster_health_brokers_report_disks(health);
     if (zookeeper_mode(health->talk))
@@ -417,7 +463,12 @@ static void examine(struct health *health)
     report_brokers(health);
     cluster_health_brokers_report_partitions(health, observed_ms);
     for (int32_t i = 0; i < health->talk->metadata->topics.count; i++)
-        report_topic(health, &health->talk->metadata->topics.items[i], configs);
+        report_topic(health, &health->talk->metadata->topics.items[i]);
+    note_filling_disks(health);
+    cluster_stop_note_topics(health);
+    if (health->stop.node < 0) return;
+    sort_items(health->doubts, health->doubt_count, sizeof(*health->doubts), compare_doubts);
+    cluster_stop_examine(health);
 }
 
 static void examine_disks(struct health *health)
@@ -427,19 +478,33 @@ static void examine_disks(struct health *health)
     cluster_health_brokers_report_disks(health);
 }
 
-static void check_once(struct talk *talk, int32_t only_broker, struct health *out)
+static void check_once(struct talk *talk, int32_t only_broker, int32_t without, struct health *out)
 {
-    *out = (struct health){.talk = talk, .only_broker = only_broker, .replication.talk = talk};
+    *out = (struct health){
+        .talk = talk, .only_broker = only_broker, .replication.talk = talk, .stop.node = without};
     out->reported.coverage = &out->coverage;
     (only_broker < 0 ? examine : examine_disks)(out);
 }
 
-bool cluster_health_check(struct talk *talk, int32_t only_broker, struct health *out)
+static void check(struct talk *talk, int32_t only_broker, int32_t without, struct health *out)
 {
     int64_t reserve_ms = talk_left_ms(talk) / 2;
-    check_once(talk, only_broker, out);
-    if (out->leader_moved && talk_backoff(talk, reserve_ms)) check_once(talk, only_broker, out);
+    check_once(talk, only_broker, without, out);
+    if (out->leader_moved && talk_backoff(talk, reserve_ms))
+        check_once(talk, only_broker, without, out);
+}
+
+bool cluster_health_check(struct talk *talk, int32_t only_broker, struct health *out)
+{
+    check(talk, only_broker, -1, out);
     return out->problems == 0;
+}
+
+bool cluster_health_check_without(struct talk *talk, int32_t node, struct health *out)
+{
+    assert(node >= 0);
+    check(talk, -1, node, out);
+    return out->stop.count == 0;
 }
 
 static bool says_nothing_of_the_leader(int16_t error)
@@ -452,7 +517,7 @@ bool cluster_health_check_quorum(struct talk *talk, struct cluster_problems *lis
     struct health *health = talk_get(talk, sizeof(*health));
     struct quorum_samples quorum = {.list = list, .reported = list};
     if (health == NULL) return false;
-    *health = (struct health){.talk = talk, .only_broker = -1};
+    *health = (struct health){.talk = talk, .only_broker = -1, .stop.node = -1};
     talk->budget_ms = MIN(talk->budget_ms, 2 * ELECTION_MS); /* A request gets half of it. */
     int64_t until_ms = talk_now_ms(talk) + ELECTION_MS;
     for (sample_quorum(health, &quorum); quorum.last == NULL; sample_quorum(health, &quorum)) {
@@ -501,6 +566,12 @@ void cluster_health_put_json(struct out *out, const struct health *health)
              JSON_INT("offline", health->offline), JSON_INT("underMinIsr", health->under_min_isr),
              JSON_UINT("setAsideBytes", health->set_aside_bytes));
     put_names_and_notes(&w, health);
+    JSON_PUT(&w, JSON_ARRAY("topicsWithoutSpare"));
+    for (int32_t i = 0; i < health->fragile_count; i++)
+        JSON_PUT(&w, JSON_STRING(NULL, health->fragile_topics[i]));
+    JSON_PUT(&w, JSON_END);
+    disk_forecast_put_json(&w, health->filling_disks);
+    if (health->stop.node >= 0) cluster_stop_put_json(&w, &health->stop);
     coverage_put_json(&health->coverage, &w);
     json_writer_end_line(&w);
 }

@@ -11,6 +11,7 @@
 #include "gen/list_offsets_request.h"
 #include "gen/list_offsets_response.h"
 #include "gen/metadata_response.h"
+#include "gen/tags/log_growth.h"
 
 #define LATEST_OFFSET  (-1)
 #define CONSUMER_ID    (-1)
@@ -67,6 +68,26 @@ static const void *take_response(struct health *health, struct health_broker *br
     cluster_health_problem(health, HEALTH_NODE, "broker %d does not respond to %s: %s", broker->id,
                            wire_api(call->question.request->api_key)->name, reason);
     cluster_health_name(health, PROBLEM_BROKER_DOWN);
+    return NULL;
+}
+
+void cluster_health_brokers_ask(struct health *health,
+                                struct talk_question question,
+                                health_visitor *visit)
+{
+    for (int32_t i = 0; i < health->broker_count; i++)
+        if (!health->brokers[i].fenced) start_request(health, &health->brokers[i], question);
+    for (int32_t i = 0; i < health->broker_count; i++) {
+        const void *response = take_response(health, &health->brokers[i]);
+        if (response != NULL) visit(health, health->brokers[i].id, response);
+    }
+}
+
+/* NULL: it is not registered. */
+static const struct health_broker *find_broker(const struct health *health, int32_t id)
+{
+    for (int32_t i = 0; i < health->broker_count; i++)
+        if (health->brokers[i].id == id) return &health->brokers[i];
     return NULL;
 }
 
@@ -142,6 +163,18 @@ static void sample_problems(struct health *health)
     }
 }
 
+static void sample_growth(struct health *health)
+{
+    struct describe_log_dirs_request request = {.tags = LOG_GROWTH_REQUEST};
+    start_log_dirs(health, &request, has_reports);
+    for (int32_t i = 0; i < health->broker_count; i++) {
+        const void *response = take_response(health, &health->brokers[i]);
+        if (response != NULL)
+            disk_forecast_add(health->talk, &health->filling_disks, health->brokers[i].id,
+                              response);
+    }
+}
+
 static bool is_offline(const struct health_broker *broker, struct view path)
 {
     for (int32_t i = 0; i < broker->directories->results.count; i++)
@@ -199,14 +232,19 @@ static bool is_reported_full(const struct health_broker *broker, struct view pat
     return false;
 }
 
-/* What Apache Kafka reports too. A disk is out of space before a write has noticed. */
+/* A disk is out of space before a write has noticed. */
+static bool has_no_space(const disk_directory *directory)
+{
+    return directory->total_bytes > 0 && directory->usable_bytes < NO_SPACE_BYTES;
+}
+
+/* What Apache Kafka reports too. */
 static void report_directories(struct health *health, const struct health_broker *broker)
 {
     for (int32_t i = 0; i < broker->directories->results.count; i++) {
         const struct describe_log_dirs_response_describe_log_dirs_result *directory =
             &broker->directories->results.items[i];
-        bool full = directory->total_bytes > 0 && directory->usable_bytes < NO_SPACE_BYTES &&
-                    !is_reported_full(broker, directory->log_dir);
+        bool full = has_no_space(directory) && !is_reported_full(broker, directory->log_dir);
         if (directory->error_code == KAFKA_NONE && !full) continue;
         cluster_health_name(health, directory->error_code != KAFKA_NONE
                                         ? PROBLEM_LOG_DIRECTORY_OFFLINE
@@ -233,9 +271,29 @@ void cluster_health_brokers_report_disks(struct health *health)
 
 bool cluster_health_brokers_know_disks(const struct health *health, int32_t node_id)
 {
+    const struct health_broker *broker = find_broker(health, node_id);
+    return broker != NULL && has_reports(broker);
+}
+
+bool cluster_health_brokers_lists_logs(const struct health *health, int32_t id)
+{
+    const struct health_broker *broker = find_broker(health, id);
+    return broker != NULL && responds(broker) && broker->directories != NULL &&
+           broker->directories->error_code == KAFKA_NONE && broker->directories->results.count > 0;
+}
+
+bool cluster_health_brokers_cannot_write(const struct health *health, int32_t id)
+{
+    const struct health_broker *broker = find_broker(health, id);
     struct reader entries;
-    for (int32_t i = 0; i < health->broker_count; i++)
-        if (health->brokers[i].id == node_id) return find_reports(&health->brokers[i], &entries);
+    struct disk_report disk;
+    if (broker == NULL || broker->directories == NULL) return false;
+    for (int32_t i = 0; i < broker->directories->results.count; i++)
+        if (has_no_space(&broker->directories->results.items[i])) return true;
+    bool found = find_reports(broker, &entries);
+    while (found && disk_report_next(&entries, &disk))
+        if (disk.has_replicas && (disk.symptom >= DISK_FULL || disk.latency_ms >= STALLED_MS))
+            return true;
     return false;
 }
 
@@ -357,6 +415,9 @@ static void report_topic(struct health *health,
         health->leader_moved |= led->error == KAFKA_NOT_LEADER_OR_FOLLOWER;
         health->stalled += led->error == KAFKA_NONE && !led->committed && responds(broker);
         health->unavailable += led->error != KAFKA_NONE;
+        if (led->error != KAFKA_NONE || (!led->committed && responds(broker)))
+            cluster_health_doubt(health, topic->name, index,
+                                 led->error == KAFKA_KAFKA_STORAGE_ERROR ? broker->id : -1);
         if (led->error != KAFKA_NONE)
             cluster_health_problem(health, HEALTH_OFFLINE,
                                    "%.*s-%d is unavailable: its leader %d returns %s", size, name,
@@ -417,6 +478,7 @@ void cluster_health_brokers_sample(struct health *health)
         return;
     }
     bool restricted = health->only_broker < 0 && coverage_may_be_restricted(talk);
+    health->restricted = restricted;
     bool as_consumer = restricted && coverage_lacks_cluster_action(talk);
     if (as_consumer)
         coverage_add_gap(
@@ -428,6 +490,7 @@ void cluster_health_brokers_sample(struct health *health)
     sample_disks(health, responds);
     if (health->only_broker >= 0) return;
     sample_set_aside(health);
+    sample_growth(health);
     for (int32_t i = 0; i < health->broker_count; i++) {
         struct health_broker *broker = &health->brokers[i];
         if (!list_partitions(talk, broker))
@@ -462,8 +525,11 @@ bool cluster_health_brokers_poll(struct health *health)
 
 bool cluster_health_brokers_is_gone(const struct health *health, int32_t id)
 {
-    for (int32_t i = 0; i < health->broker_count; i++)
-        if (health->brokers[i].id == id)
-            return health->brokers[i].fenced || !responds(&health->brokers[i]);
-    return health->broker_count > 0;
+    const struct health_broker *broker = find_broker(health, id);
+    return broker != NULL ? broker->fenced || !responds(broker) : health->broker_count > 0;
+}
+
+bool cluster_health_brokers_has(const struct health *health, int32_t id)
+{
+    return find_broker(health, id) != NULL;
 }

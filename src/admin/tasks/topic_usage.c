@@ -4,8 +4,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "admin/tasks/disk_forecast.h"
 #include "gen/describe_log_dirs_request.h"
 #include "gen/describe_log_dirs_response.h"
+#include "gen/tags/log_growth.h"
 
 static int compare_name(const void *name, const void *usage)
 {
@@ -144,6 +146,23 @@ bool topic_usage_sizes(struct talk *talk, struct topic_usage *usages, size_t cou
     for (size_t t = 0; t < count; t++)
         complete = check_replicas(talk, &usages[t]) && complete;
     return complete;
+}
+
+void topic_usage_growth(struct talk *talk, struct topic_usage *usages, size_t count)
+{
+    struct describe_log_dirs_request request = {.tags = LOG_GROWTH_REQUEST};
+    const struct talk_call *calls = talk_try_all(
+        talk, &(struct talk_question){&wire_describe_log_dirs_request, &request, 4, NULL});
+    for (int32_t i = 0; calls != NULL && i < talk->metadata->brokers.count; i++) {
+        const struct describe_log_dirs_response *response = calls[i].response;
+        for (int32_t d = 0; response != NULL && d < response->results.count; d++)
+            for (int32_t t = 0; t < response->results.items[d].topics.count; t++) {
+                const disk_topic *topic = &response->results.items[d].topics.items[t];
+                struct topic_usage *usage =
+                    bsearch(&topic->name, usages, count, sizeof(*usages), compare_name);
+                if (usage != NULL) usage->growth_bytes_per_hour += disk_forecast_growth_of(topic);
+            }
+    }
 }
 
 static bool add_consumer(struct talk *talk,

@@ -25,6 +25,7 @@ struct topic_consumer {
 struct topic_usage {
     const topic_metadata *topic;        /* Set by the caller; the rest starts zeroed. */
     struct topic_partition_size *sizes; /* In the order of the topic's partitions. */
+    int64_t growth_bytes_per_hour;      /* With replicas. */
     struct topic_consumer *consumers;   /* Groups with an assignment or an offset in the topic. */
 };
 
@@ -32,6 +33,9 @@ struct topic_usage {
  * cluster. */
 MUST_USE bool topic_usage_sizes(struct talk *talk, struct topic_usage *usages, size_t count);
 MUST_USE bool topic_usage_consumers(struct talk *talk, struct topic_usage *usages, size_t count);
+
+/* Adds the growth that the brokers report. Apache Kafka and release 0.7.0 report none. */
+void topic_usage_growth(struct talk *talk, struct topic_usage *usages, size_t count);
 
 /* The sizes on the leaders of one topic. Reports nothing: those that cannot be had stay unknown.
  * False: out of memory. */

@@ -18,7 +18,9 @@
 #include "core/names.h"
 #include "gen/describe_log_dirs_request.h"
 #include "gen/describe_log_dirs_response.h"
+#include "gen/tags/log_growth.h"
 #include "gen/tags/remote_report.h"
+#include "log/log_room.h"
 
 #define INLINE_BYTES (256u * 1024u) /* A larger response is sorted on a worker thread. */
 
@@ -318,6 +320,33 @@ void handle_disk_report(struct shard *shard, struct request *request)
         list_logs(request, out);
     else
         request_close(request, "not enough memory for the response");
+}
+
+static bool add_growing_log(void *context, struct log *log)
+{
+    struct dir_list *list = context;
+    int64_t bytes = disks_growth_bytes_per_hour(node_of(list->request->shard), log);
+    if (bytes != 0) add_log(list, log, log_growth_encode(&list->request->arena, bytes));
+    return !list->request->arena.failed;
+}
+
+/* It opens no log, because one that is closed does not grow. */
+void handle_log_growth(struct shard *shard, struct request *request)
+{
+    struct node *node = node_of(shard);
+    struct dir_list list = {.request = request, .out = begin_response(request)};
+    if (list.out == NULL) return;
+    logs_each(node->logs, add_growing_log, &list);
+    int64_t max_bytes = broker_setting_number(node, "dohle.disk.max.bytes");
+    bool has_limit = !logs_have_room(node->logs, INT64_MAX);
+    list.out->tags = log_growth_list_encode(
+        &request->arena,
+        has_limit ? max_bytes - (int64_t)logs_stored_bytes(node->logs) : INT64_MAX);
+    /* The responses of several shards are grouped when they are merged. */
+    for (int32_t i = 0; request->subrequest == NULL && i < list.out->results.count; i++)
+        if (request->arena.failed || !log_dirs_group(&request->arena, &list.out->results.items[i]))
+            break;
+    broker_answer(request, list.out, !request->arena.failed);
 }
 
 void handle_set_aside_read(struct shard *shard, struct request *request)

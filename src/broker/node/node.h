@@ -15,6 +15,10 @@ extern const struct api api_table[API_KEY_END];
  * state is PROCESS_SERVING or, after a failure, PROCESS_STOPPED. NULL without memory. */
 MUST_USE struct process *node_start(const struct node_options *options);
 
+/* The program's version, which clients may then ask for. Call it after a node_start() without an
+ * error, before the first turn. The text is static. */
+void node_set_version(struct process *process, const char *version);
+
 /* Begin a clean shutdown from any state; it proceeds in node_turn_shard() until PROCESS_STOPPED,
  * when node_close() no longer waits. No shard may be running on another thread. */
 void node_shutdown(struct process *process);

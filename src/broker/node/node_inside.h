@@ -20,6 +20,7 @@ struct node_private {
     struct shards_watch logs_watch;
     struct image_watch image_watch;
     struct revocation revocation;
+    const char *version;            /* First shard: see node_set_version(). Any shard reads it. */
     int64_t peer_refresh_ms;        /* First shard: when peer_refresh() is due. */
     struct added_directories added; /* First shard. */
     struct arena host_limits;       /* Of max.connections.per.ip.overrides. */

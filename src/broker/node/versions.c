@@ -1,9 +1,13 @@
-/* versions.c - the features, the clock and the cluster id check of an ApiVersions response. */
+/* versions.c - the features, the clock, the version and the cluster id check of an ApiVersions
+ * response. */
 #include "broker/clock/clock_check.h"
 #include "broker/node/node_inside.h"
+#include "core/join.h"
 #include "gen/api_versions_request.h"
 #include "gen/api_versions_response.h"
+#include "gen/tags/node_version.h"
 #include "gen/tags/probe.h"
+#include "net/connection/authentication.h"
 
 static void versions_finalized(struct api_versions_response *out, struct view name, int16_t level)
 {
@@ -53,6 +57,27 @@ static void shorten_for_probe(const struct api_versions_request *in,
     out->api_keys.count = out->supported_features.count = out->finalized_features.count = 0;
 }
 
+void node_set_version(struct process *process, const char *version)
+{
+    private_of(process->peers[0])->version = version;
+}
+
+/* A scanner without a login does not learn which release has which flaws. */
+static void add_version(struct request *request, struct api_versions_response *out)
+{
+    const struct api_versions_request *in = request->message;
+    const struct authentication *auth = authentication_of(request);
+    if (!node_version_request_present(in->tags) ||
+        (auth != NULL && auth->state != AUTHENTICATION_READY))
+        return;
+    struct view version =
+        view_of_string(private_of(node_of(request->shard)->process->peers[0])->version);
+    if (version.null) return;
+    struct view tags =
+        JOIN(&request->arena, out->tags, node_version_encode(&request->arena, version));
+    if (!request->arena.failed) out->tags = tags;
+}
+
 int16_t node_api_versions(struct shard *shard, struct request *request, void *response)
 {
     const struct api_versions_request *in = request->message;
@@ -69,5 +94,6 @@ int16_t node_api_versions(struct shard *shard, struct request *request, void *re
     versions_features(node, request, out);
     shorten_for_probe(in, out);
     out->tags = clock_check_response_tags(request, in->tags);
+    add_version(request, out);
     return KAFKA_NONE;
 }

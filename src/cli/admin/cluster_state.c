@@ -1,6 +1,7 @@
 /* cluster_state.c - `dohle cluster brokers`: who is registered and who is fenced; `dohle cluster
  * quorum`: who leads the metadata log, who votes, who follows, and how far each is. */
 #include "admin/tasks/cluster_state.h"
+#include "admin/tasks/cluster_versions.h"
 #include "cli/client/talk_open.h"
 #include "gen/describe_cluster_response.h"
 #include "gen/describe_quorum_response.h"
@@ -20,8 +21,23 @@ static void put_age(struct out *out, int64_t wall_ms)
 
 /* ---- brokers --------------------------------------------------------------------------------- */
 
+static void put_version(struct out *out, const struct cluster_version *runs)
+{
+    if (runs->software == SOFTWARE_UNKNOWN) {
+        out_text(out, ", version unknown");
+    } else if (runs->software == SOFTWARE_DOHLE) {
+        out_text(out, ", dohle ");
+        out_escaped(out, runs->version.null ? VIEW("0.7.0 or earlier") : runs->version);
+    } else {
+        out_text(out, ", Apache Kafka");
+        if (runs->metadata_version != NULL)
+            out_format(out, " with metadata.version up to %s", runs->metadata_version);
+    }
+}
+
 static void put_broker(struct talk *talk,
-                       const struct describe_cluster_response_describe_cluster_broker *broker)
+                       const struct describe_cluster_response_describe_cluster_broker *broker,
+                       const struct cluster_version *runs)
 {
     struct out *out = &talk->cli->out;
     out_format(out, "broker %-5d  ", broker->broker_id);
@@ -31,34 +47,22 @@ static void put_broker(struct talk *talk,
         out_text(out, ", rack ");
         out_escaped(out, broker->rack);
     }
+    put_version(out, runs);
     out_char(out, '\n');
-}
-
-static void put_brokers_json(struct talk *talk, const struct describe_cluster_response *answer)
-{
-    struct json_writer w = {.out = &talk->cli->out};
-    JSON_PUT(&w, JSON_OBJECT(NULL), JSON_STRING("cluster", answer->cluster_id),
-             JSON_ARRAY("brokers"));
-    for (int32_t i = 0; i < answer->brokers.count; i++) {
-        const struct describe_cluster_response_describe_cluster_broker *broker =
-            &answer->brokers.items[i];
-        JSON_ELEMENT(&w, JSON_INT("id", broker->broker_id), JSON_STRING("host", broker->host),
-                     JSON_INT("port", broker->port), JSON_BOOL("fenced", broker->is_fenced),
-                     JSON_NULLABLE("rack", broker->rack));
-    }
-    json_writer_end_line(&w);
 }
 
 static int brokers(struct talk *talk)
 {
-    const struct describe_cluster_response *answer = cluster_state_brokers(talk);
-    if (answer == NULL) return CLI_FAILED;
+    struct cluster_versions versions;
+    if (!cluster_versions_load(talk, &versions)) return CLI_FAILED;
     if (cli_has(talk->cli, "json")) {
-        put_brokers_json(talk, answer);
+        struct json_writer w = {.out = &talk->cli->out};
+        cluster_versions_put_json(&w, &versions);
+        json_writer_end_line(&w);
         return CLI_OK;
     }
-    for (int32_t i = 0; i < answer->brokers.count; i++)
-        put_broker(talk, &answer->brokers.items[i]);
+    for (int32_t i = 0; i < versions.cluster->brokers.count; i++)
+        put_broker(talk, &versions.cluster->brokers.items[i], &versions.items[i]);
     return CLI_OK;
 }
 
@@ -163,9 +167,11 @@ static const struct cli_option options[] = {TALK_OPTIONS, CLI_OPTIONS_END};
 extern const struct cli_command command_cluster_brokers;
 const struct cli_command command_cluster_brokers = {
     .name = "cluster brokers",
-    .summary = "list registered brokers and whether they are fenced",
+    .summary = "list registered brokers, their versions and whether they are fenced",
     .arguments = "[-b HOST:PORT] [--json]",
-    .about = "Run `dohle explain broker ID` to see why a broker is fenced.",
+    .about =
+        "The version is unknown if a broker is fenced or does not respond at once. Apache Kafka tells only which metadata.version it supports. "
+        "Run `dohle explain broker ID` to see why a broker is fenced.",
     .options = options,
     .run = run_brokers,
     .examples = "dohle cluster brokers -b prod:9092",

@@ -30,6 +30,8 @@ static void put_json(struct out *out, const struct topic_usage *usage, bool comp
                      JSON_INT("bytesWithReplicas", usage->sizes[i].total_bytes));
     JSON_PUT(&w, JSON_END,
              JSON_IF(sum.remote.loaded, JSON_UINT("remoteBytes", sum.remote.remote_bytes)),
+             JSON_IF(usage->growth_bytes_per_hour != 0,
+                     JSON_INT("growthBytesPerHour", usage->growth_bytes_per_hour)),
              JSON_ARRAY("groups"));
     for (const struct topic_consumer *group = usage->consumers; group != NULL; group = group->next)
         JSON_ELEMENT(&w, JSON_STRING("group", group->group), JSON_STRING("type", group->type),
@@ -45,6 +47,9 @@ static void put_text(struct out *out, const struct topic_usage *usage, bool comp
     out_escaped(out, usage->topic->name);
     out_format(out, ": %s, %s with replicas", client_bytes_text((uint64_t)sum.leader_bytes, leader),
                client_bytes_text((uint64_t)sum.total_bytes, total));
+    if (usage->growth_bytes_per_hour > 0)
+        out_format(out, ", growing by %s an hour",
+                   client_bytes_text((uint64_t)usage->growth_bytes_per_hour, total));
     if (sum.tiered)
         out_format(out, ", %s in tiered storage",
                    sum.remote.loaded ? client_bytes_text(sum.remote.remote_bytes, total)
@@ -85,6 +90,7 @@ static int show(struct talk *talk, void *unused)
             usages[count++].topic = &metadata->topics.items[i];
     if (count == 0) return exist ? CLI_OK : CLI_FAILED;
     bool complete = topic_usage_sizes(talk, usages, count);
+    if (complete) topic_usage_growth(talk, usages, count);
     complete = topic_usage_consumers(talk, usages, count) && complete;
     for (size_t i = 0; i < count; i++)
         (cli_has(cli, "json") ? put_json : put_text)(&cli->out, &usages[i], complete);
@@ -105,7 +111,7 @@ const struct cli_command command_topic_usage = {
     .arguments = "[TOPIC...] [-b HOST:PORT] [--json]",
     .about =
         "Without a name, shows all topics. The size is that of the leaders' log segments, with tiered storage apart; it needs "
-        "Describe on the cluster. A group is listed if it has an assignment or a committed offset in "
+        "Describe on the cluster. The growth is that of all replicas, in the last hour at most. A group is listed if it has an assignment or a committed offset in "
         "the topic. --json prints one line per topic, with the size of each partition.",
     .options = options,
     .words_max = CLI_WORDS_MAX,

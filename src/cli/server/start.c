@@ -302,9 +302,11 @@ static enum cli_exit open_node(struct start *start)
     stopping.node = start->node;
     if (start->node == NULL) return CLI_FAILED;
     listener_tls_follow_variables(start->node, &start->settings.unresolved);
-    if (node_error(start->node) == 0) /* A refusal stands alone. */
+    if (node_error(start->node) == 0) { /* A refusal stands alone. */
+        node_set_version(start->node, DOHLE_VERSION);
         say(&start->say, SAY_INFO, SAY_IN_START, "starting dohle " DOHLE_VERSION ", commit %s",
             version_commit);
+    }
     empty_voters_finish(&options);
     return prepare_apply(start);
 }

@@ -8,6 +8,7 @@
 #include "admin/repair/summary.h"
 #include "admin/tasks/activity.h"
 #include "admin/tasks/cluster_health.h"
+#include "admin/tasks/cluster_versions.h"
 #include "admin/tasks/group.h"
 #include "admin/tasks/group_offsets.h"
 #include "admin/tasks/mirror_checkpoints.h"
@@ -60,13 +61,25 @@ static bool health(struct task *task)
     struct health *checked = talk_get(&task->talk, sizeof(*checked));
     if (checked == NULL) return false;
     task->talk.deadline_ms = clock_now_ms() + TIMEOUT_MS;
-    (void)cluster_health_check(&task->talk, web_number(task->call->input, "broker"), checked);
+    int32_t without = web_number(task->call->input, "without");
+    if (without >= 0)
+        (void)cluster_health_check_without(&task->talk, without, checked);
+    else
+        (void)cluster_health_check(&task->talk, web_number(task->call->input, "broker"), checked);
     if (flag_of(task->call->input, "writes"))
         JSON_PUT(&task->result, JSON_OBJECT(NULL),
                  JSON_BOOL("writesBlocked",
                            checked->stalled + checked->unavailable + checked->under_min_isr > 0),
                  JSON_RAW("health", VIEW_EMPTY));
     cluster_health_put_json(task->result.out, checked);
+    return true;
+}
+
+static bool brokers(struct task *task)
+{
+    struct cluster_versions versions;
+    if (!cluster_versions_load(&task->talk, &versions)) return false;
+    cluster_versions_put_json(&task->result, &versions);
     return true;
 }
 
@@ -446,6 +459,7 @@ bool web_task(struct web_call *call)
         bool (*body)(struct task *task);
     } tasks[] = {
         {"health",         health                 },
+        {"brokers",        brokers                },
         {"problems",       problems               },
         {"moves",          moves                  },
         {"topics",         topics                 },

@@ -198,6 +198,7 @@ def a_cluster():
         shell.example("cluster brokers", str(third.port))
         shell.example("cluster quorum", "(?i)leader")
         shell.example("cluster features", "metadata.version", "updated")
+        shell.example("cluster health", "safe to stop node 2")
         shell.example("cluster set", "updated", "updated")
         cluster.create_topic("orders", assignment=[[3, 2]])
         shell.example("cluster elect", "orders-0")

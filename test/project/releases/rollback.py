@@ -1,10 +1,11 @@
 """The rollback steps of docs/upgrading.md, on upgraded brokers and a dedicated controller that crash under load."""
 import contextlib
+import json
 import re
 
-from dohle import DOHLE, ROOT
+from dohle import DOHLE, ROOT, check_dohle
 from history import released_program
-from nodes import Cluster, Member
+from nodes import Cluster, Member, wait_for
 from upgrade import Load, run, start_load, starting
 
 SETTINGS = {"default.replication.factor": 3, "min.insync.replicas": 2, "dohle.journal.enable": "true"}
@@ -40,11 +41,18 @@ def roll_back(node: Member, released: str) -> None:
     assert node.running and node.process.args[0] == released
 
 
+def shows_versions(cluster: Cluster) -> bool:
+    """Release 0.7.0 is recognized, but does not tell its version."""
+    brokers = json.loads(check_dohle("cluster", "brokers", "--json", "-b", cluster.bootstrap).stdout)["brokers"]
+    return all(broker["software"] == "dohle" and (broker["version"] or cluster[broker["id"]].process.args[0] != DOHLE) for broker in brokers)
+
+
 def upgrade(cluster: Cluster, load: Load) -> None:
     for node in cluster.nodes:
         assert node.stop() == 0, node.output()
         node.start()
         run(DOHLE, "cluster", "health", "--wait", "240", "-b", cluster.bootstrap)
+        wait_for("the brokers' versions", lambda: shows_versions(cluster))
         load.wait_for_progress()
 
 

@@ -66,11 +66,17 @@ spec:
           startupProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 2, failureThreshold: 1800}
           livenessProbe: {httpGet: {path: /healthz, port: http}, timeoutSeconds: 10, failureThreshold: 6}
           readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 2, timeoutSeconds: 10}
-          # A rolling update stops this pod only when the previous one has caught up.
+          # A rolling update stops this pod only when the previous one has caught up. Nothing can refuse the stop,
+          # but the hook fails, and so causes an event, if clients will notice it.
           lifecycle:
             preStop:
               exec:
-                command: [dohle, cluster, health, -F, /mnt/shared/config/admin.properties, --wait, "{{ int $.Values.inSyncWaitSeconds }}"]
+                command:
+                  - sh
+                  - -c
+                  - |
+                    dohle cluster health --wait {{ int $.Values.inSyncWaitSeconds }}
+                    exec dohle cluster health --timeout 5 --without $((${POD_NAME##*-} + {{ ternary 1000 0 (eq $role "controller") }}))
           resources: {{ toJson $nodes.resources }}
           {{- include "dohle.containerSecurity" $ | nindent 10 }}
           volumeMounts:

@@ -64,6 +64,7 @@ static enum copy_result add_topics(struct preview *preview)
                     topic->local == NULL ? "to create it" : "its configs");
         preview->has_obstacle = true;
     }
+    preview_replicas(preview);
     return mirror_of_source(
         mirror, brokers_describe(&mirror->from, -1, &mirror->source, add_format, preview));
 }

@@ -128,6 +128,9 @@ enum copy_result preview_broker_configs(struct preview *preview)
     if (source != NULL)
         preview->zookeeper =
             backup_copy(&mirror->arena, brokers_config(source, VIEW("zookeeper.connect")));
+    if (here != NULL && !config_parse_int64(brokers_config(here, VIEW("min.insync.replicas")),
+                                            &preview->default_min_isr))
+        preview->default_min_isr = 0;
     if (source != NULL && here != NULL)
         compare(preview, source, here);
     else
