@@ -17,6 +17,7 @@
 struct condition {
     struct condition *next;
     enum record_filter_kind kind;
+    struct view text;    /* As it was given. */
     struct view name;    /* Of a header; or a field's path, with only dots between its steps. */
     struct view value;   /* Null: any. */
     struct regex *regex; /* Replaces the comparison of bytes with `value`, unless it is NULL. */
@@ -264,6 +265,7 @@ static enum record_filter_result test_header(struct record_filter *filter,
     if (condition->kind == FILTER_TEXT)
         return better(test_text(filter, condition, header->key),
                       test_text(filter, condition, header->value));
+    if (view_equal(header->key, condition->text)) return FILTER_MATCH; /* A name may have "=". */
     if (!view_equal(header->key, condition->name)) return FILTER_MISMATCH;
     return condition->value.null ? FILTER_MATCH : test_text(filter, condition, header->value);
 }
@@ -384,7 +386,7 @@ const char *record_filter_add(struct record_filter *filter,
     struct view text = condition->text.size == 0 ? VIEW("") : arena_copy(arena, condition->text);
     struct view fault = VIEW("out of memory");
     if (arena->failed) return "out of memory";
-    *added = (struct condition){.kind = condition->kind, .value = text};
+    *added = (struct condition){.kind = condition->kind, .text = text, .value = text};
     if (added->kind == FILTER_HEADER || added->kind == FILTER_FIELD)
         split(arena, text, condition->is_regex, added);
     if (arena->failed) return "out of memory";
