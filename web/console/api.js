@@ -157,21 +157,6 @@ export async function offsets(partitions, timestamp, isolationLevel = 0) {
   return (p) => index.get(p.topic)?.[p.partitionIndex] ?? NaN;
 }
 
-/**
- * One result for each partition.
- * @param {number} broker @param {string} topic @param {{partition: number, fetchOffset: number}[]} wanted
- * @param {{limit: number, isolationLevel?: number, whole?: boolean, aborted?: boolean}} options @returns {Promise<Message[]>}
- */
-export async function fetchRecords(broker, topic, wanted, { isolationLevel = 0, ...options }) {
-  const partitions = wanted.map((p) => ({ ...p, partitionMaxBytes: 1 << 19 }));
-  const request = { replicaId: -1, maxWaitMs: 200, minBytes: 1, maxBytes: 4 << 20, isolationLevel, topics: [{ topic, partitions }] };
-  const response = check(await call("fetch", { broker, ...options, request: JSON.stringify(request) }));
-  for (const { key, value } of response.partitions.flatMap((/** @type {Message} */ p) => p.records)) {
-    for (const field of [key, value]) if (field) field.schema = response.schemas?.[field.schemaKey ?? field.schemaId ?? field.schemaGuid];
-  }
-  return response.partitions;
-}
-
 /** @param {string} base64 */
 export const bytesOf = (base64) => Uint8Array.from(atob(base64), (c) => c.charCodeAt(0));
 

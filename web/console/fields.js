@@ -1,4 +1,4 @@
-// Keys, values and headers: how they are shown and filtered.
+// Keys, values and headers: how they are shown.
 import { bytesOf } from "./api.js";
 import { button, card, h, hex, notice, size } from "./ui.js";
 /**
@@ -7,7 +7,7 @@ import { button, card, h, hex, notice, size } from "./ui.js";
  *   schemaGuid?: string, readable?: string, error?: string, warning?: string} | null} Field
  */
 /** @typedef {{key: Field, value: Field}} Pair */
-/** @typedef {Pair & {partition: number, offset: number, time: number, headerCount: number, headers: Pair[], transaction?: string}} Item */
+/** @typedef {Pair & {partition: number, offset: number, time: number, headerCount: number, headers: Pair[], transaction?: string, hash?: number}} Item */
 
 /** @type {Record<string, string>} */
 export const FORMATS = { avro: "Avro", protobuf: "Protobuf", json: "JSON Schema", internal: "Internal" };
@@ -15,31 +15,36 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** @param {Field} content */
 export const textOf = (content) => (content ? decoder.decode(bytesOf(content.data)) : "");
-/** What filters match. @param {Field} content */
-const textsOf = (content) => [content?.decoded ?? textOf(content), ...(content?.readable ? [content.readable] : [])];
 /** Roughly the memory that a record takes. @param {Item} item */
 export const weightOf = (item) => [item, ...item.headers].flatMap((pair) => [pair.key, pair.value])
   .reduce((bytes, content) => bytes + (content?.data.length ?? 0) + (content?.decoded?.length ?? 0) + (content?.readable?.length ?? 0), 0);
 /** It has a schema id, or is of an internal topic. @param {Field} content */
-export const isUndecoded = (content) => content?.decoded === undefined && (content?.error ?? content?.schemaId ?? content?.schemaGuid) !== undefined;
-/** @param {Field} content */
-export const isTruncated = (content) => content !== null && content.data.replace(/=+$/, "").length * 3 < content.size * 4;
+const isUndecoded = (content) => content?.decoded === undefined && (content?.error ?? content?.schemaId ?? content?.schemaGuid) !== undefined;
 /** @param {Field} content */
 export const beginning = (content) => (content?.readable ?? content?.decoded)?.slice(0, 300) ?? textOf(content && { ...content, data: content.data.slice(0, 400) });
-/** @param {string} text */
-const isBinary = (text) => /[^\P{Cc}\t\r\n]|\uFFFD./su.test(text);
+
+/** Whether its beginning has control characters, or is not UTF-8. @param {NonNullable<Field>} content */
+function isBinary({ data, size }) {
+  const bytes = bytesOf(data.slice(0, 400));
+  try {
+    // The last character of a beginning may be incomplete.
+    return /[^\P{Cc}\t\r\n]/u.test(new TextDecoder("utf-8", { fatal: true }).decode(bytes, { stream: bytes.length < size }));
+  } catch {
+    return true;
+  }
+}
 
 /** Such as "Avro shop.Order, schema 7". @param {NonNullable<Field>} content */
 const schemaOf = ({ format = "", schemaName, schemaId, schemaGuid }) =>
   [[FORMATS[format] ?? format, schemaName].filter(Boolean).join(" "), (schemaId ?? schemaGuid) && `schema ${schemaId ?? schemaGuid}`].filter(Boolean).join(", ");
-/** @param {NonNullable<Field>} content @param {string} text */
-const showsHex = (content, text) => isUndecoded(content) || (content.decoded === undefined && isBinary(text));
+/** @param {NonNullable<Field>} content */
+const showsHex = (content) => isUndecoded(content) || (content.decoded === undefined && isBinary(content));
 
 /** @param {Field} content */
 export function preview(content) {
   if (!content) return h("i", "muted", "null");
-  const text = beginning(content);
-  const code = h("code", "", showsHex(content, text) ? [...bytesOf(content.data.slice(0, 64))].map(hex).join(" ") : text);
+  const bytes = bytesOf(content.data.slice(0, 64));
+  const code = h("code", "", showsHex(content) ? [...[...bytes].map(hex), ...(bytes.length < content.size ? ["…"] : [])].join(" ") : beginning(content));
   const note = [schemaOf(content), content.error && `not decoded: ${content.error}`, content.warning].filter(Boolean).join("; ");
   return note ? h("span", "", code, h("small", { className: "muted note", title: note }, note)) : code;
 }
@@ -88,44 +93,8 @@ export function viewer(title, content) {
     output.textContent = format();
     for (const other of buttons) other.ariaPressed = String(other.textContent === name);
   }));
-  buttons[json && !error ? 0 : 1 + Number(showsHex(content, text))].click();
+  buttons[json && !error ? 0 : 1 + Number(showsHex(content))].click();
   const extent = bytes.length < content.size ? `first ${size(bytes.length)} of ${size(content.size)}` : size(content.size);
   return card(title, h("div", "toolbar", ...buttons, h("span", "muted", extent), h("span", "muted", schemaOf(content))),
     error ? notice(`Not decoded: ${error}`, "warn") : "", warning ? notice(warning, "warn") : "", output);
-}
-
-/** A member of the object, or of each element of the array. @param {any} value @param {string} name @returns {unknown[]} */
-function membersOf(value, name) {
-  if (Array.isArray(value) && !/^\d+$/.test(name)) return value.flatMap((element) => (Array.isArray(element) ? [] : membersOf(element, name)));
-  return value && typeof value === "object" && Object.hasOwn(value, name) ? [value[name]] : [];
-}
-
-/** The values at a path. Numbers stay text, since parsing would round long ones. @param {string} text @param {string[]} path */
-function valuesAt(text, path) {
-  if (!isJson(text)) return [];
-  const root = JSON.parse(text.replace(/"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g, (token) => (token[0] === '"' ? token : `"${token}"`)));
-  return path.reduce((/** @type {unknown[]} */ values, name) => values.flatMap((value) => membersOf(value, name)), [root]);
-}
-
-/** @param {string} text @returns {(item: Item) => boolean} */
-function fieldFilter(text) {
-  const [name, ...rest] = text.split("=");
-  const wanted = rest.length ? rest.join("=") : undefined;
-  const path = name.trim().replace(/\[(\d+)\]/g, ".$1").replace(/^\$?\./, "").split(".");
-  if (path.includes("")) throw new Error("Enter a JSON field as PATH or PATH=VALUE, such as customer.id=42 or items[0].");
-  /** @param {unknown} value */
-  const equal = (value) => (value === null || typeof value !== "object") && String(value) === wanted;
-  return (item) => textsOf(item.value).flatMap((json) => valuesAt(json, path))
-    .some((value) => wanted === undefined || [value].flat().some(equal));
-}
-
-/** The filters of the URL; a record must pass all. @param {Record<string, string>} query @returns {((item: Item) => boolean)[]} */
-export function filtersOf({ contains = "", key = "", header = "", field = "" }) {
-  const needle = contains.toLowerCase();
-  /** @type {((item: Item) => boolean)[]} */
-  const filters = [];
-  if (key) filters.push((item) => textsOf(item.key).some((text) => text === key || (item.key?.decoded && text === JSON.stringify(key))));
-  if (header) filters.push((item) => item.headers.some((pair) => textOf(pair.key) === header || (pair.value && `${textOf(pair.key)}=${textOf(pair.value)}` === header)));
-  if (needle) filters.push((item) => [item, ...item.headers].some((pair) => [pair.key, pair.value].flatMap(textsOf).join("\n").toLowerCase().includes(needle)));
-  return field ? [...filters, fieldFilter(field)] : filters;
 }

@@ -1,30 +1,54 @@
 // Producing, resending and downloading records.
-import { TIMEOUT_MS, bytesOf, call, check, fetchRecords, kafka, metadata } from "./api.js";
-import { FORMATS, indentJson, isJson, isTruncated, textOf } from "./fields.js";
+import { TIMEOUT_MS, bytesOf, call, check, errorNames, isDenied, kafka, metadata, sum } from "./api.js";
+import { FORMATS, indentJson, isJson, textOf } from "./fields.js";
+import { Export, wholeRecord } from "./search.js";
 import { area, choice, count, dialog, field, form, go, h, notice, pairs, save, size, url } from "./ui.js";
 /** @import {Message, Partition} from "./api.js" */
 /** @import {Field, Item} from "./fields.js" */
+/** @import {Search} from "./search.js" */
+/** @typedef {{done: boolean, next: (options: Message, wanted: () => boolean) => Promise<Message | null>}} Source Such as an Export. */
 
 const RESEND_BYTES = 1.4e6; // As base64, it must fit the 2 MiB of a call.
+const BATCH_BYTES = 256e3;
+const FIELD_OVERHEAD_BYTES = 50; // In the JSON of a call.
 const DOWNLOAD_BYTES = 256e6;
 const PLAIN = "Text, stored as it is";
+const [KEEP_KEYS, SAME_NUMBER, BY_KEY] = ["The key's partition", "Same number", "By key, as the Java producer"];
+/** The leader may have appended the batch before it returned one of these. */
+const UNCERTAIN = ["UNKNOWN_SERVER_ERROR", "NOT_LEADER_OR_FOLLOWER", "REQUEST_TIMED_OUT", "NOT_ENOUGH_REPLICAS_AFTER_APPEND", "KAFKA_STORAGE_ERROR"];
+/** These may be the fault of one record of a batch, or of its size. */
+const DIVISIBLE = ["CORRUPT_MESSAGE", "MESSAGE_TOO_LARGE", "RECORD_LIST_TOO_LARGE", "INVALID_RECORD"];
 const strict = new TextDecoder("utf-8", { ignoreBOM: true, fatal: true });
 
-/** @param {string} topic */
+/** @param {string} topic @returns {Promise<Partition[]>} */
 const partitionsOf = async (topic) => check((await metadata([topic])).topics[0]).partitions;
 /** @param {Item} item */
 const fieldsOf = (item) => [item, ...item.headers].flatMap((pair) => [pair.key, pair.value]);
 /** @param {Item} item */
-const bytesIn = (item) => fieldsOf(item).reduce((bytes, content) => bytes + (content?.size ?? 0), 0);
+const bytesIn = (item) => sum(fieldsOf(item).map((content) => content?.size ?? 0));
+/** @param {number} number */
+const recordCount = (number) => (number === 1 ? "1 record" : `${count(number)} records`);
 
-/** Without `index`, the partition follows from the key. @param {Partition[]} partitions @param {Message} batch @param {boolean} keyed @param {number} [index] */
-async function produce(partitions, batch, keyed, index) {
-  index ??= (keyed ? batch.hash : Date.now()) % partitions.length;
+/** The list from this record on. @param {string} id @param {{partition: number, offset: number, transaction?: string}} record @param {boolean} open Shows its details. */
+export const recordUrl = (id, { partition, offset, transaction }, open = false) =>
+  url("topic", { id, record: `${partition}-${offset}`, ...(transaction && { isolation: "read_uncommitted" }), ...(open && { open: "on" }) });
+
+/** The partition's response, or `lost` with the reason. @param {Partition[]} partitions @param {number} index @param {Message} batch @returns {Promise<Message>} */
+async function produce(partitions, index, batch) {
   const partition = partitions[index];
   if (!(partition?.leaderId >= 0)) throw new Error(`Partition ${index} does not exist or has no leader.`);
   const request = { transactionalId: null, acks: -1, timeoutMs: TIMEOUT_MS, topicData: [{ name: partition.topic, partitionData: [{ index, records: batch.records }] }] };
-  const result = check((await kafka("Produce", request, partition.leaderId)).responses[0].partitionResponses[0]);
-  return url("topic", { id: partition.topic, from: "Offset", at: result.baseOffset, partition: String(index) });
+  return kafka("Produce", request, partition.leaderId).then((response) => response.responses[0].partitionResponses[0], (error) => {
+    if (isDenied(error) || /^(could not connect|log in first)/.test(error.message)) throw error;
+    return { lost: error.message };
+  });
+}
+
+/** The first offset. @param {Message} result Of produce(). @param {string} what @returns {number} */
+function stored(result, what) {
+  const name = errorNames[result.errorCode];
+  if (result.lost === undefined && !UNCERTAIN.includes(name)) return check(result).baseOffset;
+  throw new Error(`${what} may have been stored, so look at the topic before you try again. There was no confirmation: ${result.lost ?? name}`);
 }
 
 /** The choice between a schema and plain text. @param {string} label @param {string} part @param {Message} [found] */
@@ -66,19 +90,13 @@ export function produceDialog(topic) {
       accepted = JSON.stringify(record);
       throw new Error(`Nothing was produced yet: ${batch.warning}. Choose Produce again to accept that.`);
     }
-    go(await produce(await partitionsOf(topic), batch, values.key !== "", values.partition ? Number(values.partition) : undefined));
+    const partitions = await partitionsOf(topic);
+    const partition = values.partition ? Number(values.partition) : (values.key ? batch.hash : Date.now()) % partitions.length;
+    go(recordUrl(topic, { partition, offset: stored(await produce(partitions, partition, batch), "The record") }));
   }));
 }
 
-/** Reads the record again if the page has only its beginning. @param {string} topic @param {Item} item @returns {Promise<Item>} */
-export async function whole(topic, item) {
-  if (item.headers.length === item.headerCount && !fieldsOf(item).some(isTruncated)) return item;
-  const { leaderId } = (await partitionsOf(topic))[item.partition];
-  const [result] = await fetchRecords(leaderId, topic, [{ partition: item.partition, fetchOffset: item.offset }], { limit: 1, whole: true });
-  const [record] = check(result).records;
-  if (record?.offset !== item.offset) throw new Error(`Offset ${item.offset} of partition ${item.partition} no longer exists.`);
-  return { ...record, partition: item.partition };
-}
+// ---- downloading ----
 
 /** @param {string} name @param {Field} content */
 function textOrBase64(name, content) {
@@ -89,51 +107,160 @@ function textOrBase64(name, content) {
   }
 }
 
-/** @param {Item[]} items */
-const inLogOrder = (items) => items.toSorted((a, b) => a.partition - b.partition || a.offset - b.offset);
+/** The line that `dohle consume --format json` prints. @param {string} topic @param {Item} item */
+function lineOf(topic, { partition, offset, time, key, value, headers }) {
+  const list = headers.map((header) => ({ name: textOf(header.key), ...textOrBase64("name", header.key), ...textOrBase64("value", header.value) }));
+  return `${JSON.stringify({ topic, partition, offset, timestamp: time, ...textOrBase64("key", key), ...textOrBase64("value", value),
+    headers: list.length ? list : undefined })}\n`;
+}
 
-/** Saves the lines that `dohle consume --format json` prints. @param {string} topic @param {Item[]} items */
-export async function download(topic, items) {
-  const bytes = items.reduce((total, item) => total + bytesIn(item), 0);
-  if (bytes > DOWNLOAD_BYTES) throw new Error(`These records have ${size(bytes)}, and the limit is ${size(DOWNLOAD_BYTES)}. Use dohle consume.`);
-  const lines = [];
-  for (const item of inLogOrder(items)) {
-    const { partition, offset, time, key, value, headers } = await whole(topic, item);
-    const list = headers.map((header) => ({ name: textOf(header.key), ...textOrBase64("name", header.key), ...textOrBase64("value", header.value) }));
-    lines.push(JSON.stringify({ topic, partition, offset, timestamp: time, ...textOrBase64("key", key), ...textOrBase64("value", value),
-      headers: list.length ? list : undefined }), "\n");
+/** @param {string} topic @param {Item} item */
+export const downloadRecord = async (topic, { partition, offset }) =>
+  save(`${topic}-${partition}-${offset}.jsonl`, [lineOf(topic, await wholeRecord(topic, partition, offset))]);
+
+/** Opens a dialog for work that ends when it is closed. @param {string} title @param {(progress: HTMLElement) => Promise<unknown>} work */
+function progressDialog(title, work) {
+  const progress = h("p", { role: "status" }, "Searching the whole range. Close to stop.");
+  dialog(title, progress);
+  return work(progress).catch((error) => progress.replaceWith(notice(error)));
+}
+
+/** @param {string} topic @param {Search} search */
+export const downloadAll = (topic, search) => progressDialog("Download", async (progress) => {
+  const source = search.whole();
+  const parts = [];
+  let [bytes, records] = [0, 0];
+  while (!source.done) {
+    const response = await source.next({ whole: true }, () => progress.isConnected);
+    if (!response) return;
+    bytes += sum(response.records.map(bytesIn));
+    records += response.records.length;
+    if (bytes > DOWNLOAD_BYTES) throw new Error(`The result is larger than ${size(DOWNLOAD_BYTES)}. Narrow the search, or use dohle consume.`);
+    parts.push(new Blob(response.records.map((/** @type {Item} */ item) => lineOf(topic, item))));
+    progress.textContent = `${recordCount(records)} so far, and ${count(response.later.left)} offsets left to search. Close to stop.`;
   }
-  save(items.length === 1 ? `${topic}-${items[0].partition}-${items[0].offset}.jsonl` : `${topic}.jsonl`, lines);
+  if (!progress.isConnected) return;
+  save(`${topic}.jsonl`, parts);
+  progress.textContent = `Saved ${recordCount(records)}. ${source.omissions}`;
+});
+
+// ---- resending ----
+
+/**
+ * Equal partition counts give a key the same number under any partitioner, but only if one has placed the original.
+ * @param {Item} item @param {string} rule @param {number} total The target's partitions. @param {{total: number, same: boolean}} source
+ */
+function targetOf({ key, hash = 0, partition }, rule, total, source) {
+  if (rule === SAME_NUMBER || (rule === KEEP_KEYS && source.same)) {
+    if (partition >= total) throw new Error(`The topic has no partition ${partition}. Choose "${BY_KEY}".`);
+    return partition;
+  }
+  const target = (key ? hash : partition) % total;
+  if (rule === BY_KEY || total !== source.total || target === partition) return target;
+  throw new Error(`The Java producer would put a key of partition ${partition} into partition ${target}. Choose "${SAME_NUMBER}" or "${BY_KEY}".`);
 }
 
-/** Sends one record at a time, to keep their order. After an error, submitting again continues. @param {string} source @param {Item[]} items */
-export function resendDialog(source, items, warning = "") {
-  const [queue, progress] = [inLogOrder(items), h("p", { className: "muted", role: "status" })];
-  const what = items.length === 1 ? "1 record" : `${count(items.length)} records`;
-  let [sent, first] = [0, ""];
-  dialog(`Resend ${what}`, h("p", "", "The copies have the same key, value and headers, and the current time. Consumers see them as new records."),
-    warning && notice(warning, "warn"), form([
-    field("To topic", "topic", { required: true, value: source }), choice("Partition", "partitioning", ["Same number", "By key, as the Java producer"]), progress,
-  ], `Send ${what}`, async (values) => {
-    const partitions = await partitionsOf(values.topic.trim());
-    const same = values.partitioning === "Same number";
-    const [large, homeless] = [queue.find((item) => bytesIn(item) > RESEND_BYTES), queue.find((item) => same && !partitions[item.partition])];
-    if (large) throw new Error(`Offset ${large.offset} of partition ${large.partition} is over the limit of ${size(RESEND_BYTES)}. Download it for dohle produce.`);
-    if (homeless) throw new Error(`The topic has no partition ${homeless.partition}. Choose By key.`);
-    for (; sent < queue.length && progress.isConnected; sent++) {
-      const { key, value, headers, partition } = await whole(source, queue[sent]);
-      const address = await produce(partitions, await call("batch", { key, value, headers }), key !== null, same ? partition : undefined);
-      first ||= address;
-      progress.textContent = `${count(sent + 1)} of ${count(queue.length)} sent. Close to stop.`;
+/** The copying of records to one topic. After an error, run() goes on with the record that failed. */
+class Resending {
+  /** Read, but not sent yet. @type {Item[]} */
+  queue = [];
+  sent = 0;
+  firstUrl = "";
+
+  /** @param {string} from @param {string} to @param {Source} source */
+  constructor(from, to, source) {
+    this.from = from;
+    this.to = to;
+    this.source = source;
+  }
+
+  /** Sends a batch, or its halves if it is refused. @param {Partition[]} partitions @param {number} index @param {Item[]} items */
+  async #send(partitions, index, items) {
+    const [{ partition, offset }] = items;
+    const first = `Offset ${offset} of partition ${partition}`;
+    if (bytesIn(items[0]) > RESEND_BYTES) throw new Error(`${first} is over the limit of ${size(RESEND_BYTES)}. Download it for dohle produce.`);
+    const result = await produce(partitions, index, await call("copies", { records: items.map(({ key, value, headers }) => ({ key, value, headers })) }));
+    if (items.length > 1 && DIVISIBLE.includes(errorNames[result.errorCode])) {
+      for (const half of [items.slice(0, items.length >> 1), items.slice(items.length >> 1)]) await this.#send(partitions, index, half);
+      return;
     }
-    if (progress.isConnected) go(queue.length === 1 ? first : url("topic", { id: partitions[0].topic }));
-  }));
+    const base = stored(result, items.length > 1 ? `The next ${recordCount(items.length)}` : first);
+    const done = new Set(items);
+    this.firstUrl ||= recordUrl(this.to, { partition: index, offset: base });
+    this.queue = this.queue.filter((item) => !done.has(item));
+    this.sent += items.length;
+  }
+
+  /** One batch at a time, which keeps the order in each partition. @param {string} rule @param {() => boolean} wanted @param {() => void} changed */
+  async run(rule, wanted, changed) {
+    const partitions = await partitionsOf(this.to);
+    const source = { total: (await partitionsOf(this.from)).length, same: this.from === this.to };
+    while (wanted() && (this.queue.length || !this.source.done)) {
+      if (!this.queue.length) {
+        this.queue = (await this.source.next({ whole: true }, wanted))?.records ?? [];
+        continue;
+      }
+      const targets = this.queue.map((item) => targetOf(item, rule, partitions.length, source));
+      let bytes = 0;
+      const batch = this.queue.filter((_, i) => targets[i] === targets[0])
+        .filter((item, i) => (bytes += bytesIn(item) + fieldsOf(item).length * FIELD_OVERHEAD_BYTES) <= BATCH_BYTES || i === 0);
+      await this.#send(partitions, targets[0], batch).finally(changed);
+    }
+  }
 }
 
-/** A copy is outside any transaction, so it would make an aborted record visible. @param {string} source @param {Item[]} items */
-export function resendAllDialog(source, items) {
-  const committed = items.filter((item) => !item.transaction);
-  const warning = `Records of aborted or undecided transactions are left out: ${count(items.length - committed.length)}.`;
-  if (committed.length) resendDialog(source, committed, committed.length < items.length ? warning : "");
-  else dialog("Nothing to resend", notice(warning, "warn"));
+/** @param {string} from @param {number} total @param {() => Source} open Reads the records from the first. @param {string} warning */
+function resendDialog(from, total, open, warning) {
+  const progress = h("p", { className: "muted", role: "status" });
+  const topic = field("To topic", "topic", { required: true, value: from });
+  const target = () => topic.querySelector("input")?.value.trim() ?? "";
+  /** By target, so that each gets all the records once. @type {Map<string, Resending>} */
+  const attempts = new Map();
+  const show = () => {
+    const sent = attempts.get(target())?.sent ?? 0;
+    progress.textContent = [...attempts.values()].filter((attempt) => attempt.sent).map((attempt) => `${count(attempt.sent)} of ${count(total)} sent to ${attempt.to}.`).join(" ");
+    element.querySelector("button")?.replaceChildren(sent ? `Send the remaining ${count(total - sent)}` : `Send ${recordCount(total)}`);
+  };
+  const element = form([topic, choice("Partition", "partitioning", [KEEP_KEYS, SAME_NUMBER, BY_KEY]), progress], `Send ${recordCount(total)}`, async (values) => {
+    const attempt = attempts.get(target()) ?? new Resending(from, target(), open());
+    attempts.set(attempt.to, attempt);
+    await attempt.run(values.partitioning, () => progress.isConnected, show);
+    if (!progress.isConnected) return;
+    if (attempt.sent !== total) throw new Error(`${recordCount(attempt.sent)} instead of ${count(total)} were sent, because ${from} has changed since they were counted.`);
+    go(total === 1 ? attempt.firstUrl : url("topic", { id: attempt.to }));
+  });
+  topic.oninput = show;
+  dialog(`Resend ${recordCount(total)}`,
+    h("p", "", "The copies have the same key, value and headers, and the current time. Consumers see them as new records. Close to stop."),
+    warning && notice(warning, "warn"), element);
 }
+
+/** @param {string} topic @param {Item} item @param {string} warning */
+export const resendRecordDialog = (topic, { partition, offset }, warning) => resendDialog(topic, 1, () => ({
+  done: false,
+  async next() {
+    const records = [await wholeRecord(topic, partition, offset)];
+    this.done = true;
+    return { records };
+  },
+}), warning);
+
+/** A copy is outside any transaction, so it would make an aborted record visible. @param {string} topic @param {Search} search */
+export const resendAllDialog = (topic, search) => progressDialog("Resend", async (progress) => {
+  const counting = search.whole();
+  const { request, cursor } = counting;
+  let [matches, uncommitted] = search.isWhole ? [search.items.length, search.items.filter((item) => item.transaction).length] : [0, 0];
+  if (search.isWhole) Object.assign(counting, { done: true, undecoded: search.totals.undecoded });
+  while (!counting.done) {
+    const response = await counting.next({ count: true }, () => progress.isConnected);
+    if (!response) return;
+    matches += response.matches;
+    uncommitted += response.uncommitted;
+    progress.textContent = `${recordCount(matches)} so far, and ${count(response.later.left)} offsets left to search. Close to stop.`;
+  }
+  if (!progress.isConnected) return;
+  const warning = `${uncommitted ? `Records of aborted or undecided transactions are left out: ${count(uncommitted)}.` : ""} ${counting.omissions}`.trim();
+  if (matches === uncommitted) throw new Error(`There is nothing to resend. ${warning}`);
+  progress.closest("dialog")?.close();
+  resendDialog(topic, matches - uncommitted, () => new Export({ ...request, onlyCommitted: true }, cursor), warning);
+});

@@ -1,272 +1,295 @@
 // The record browser.
-import { EARLIEST, LATEST, byLeader, bytesOf, check, fetchRecords, groupBy, metadata, offsets } from "./api.js";
-import { beginning, filtersOf, isUndecoded, preview, textOf, viewer, weightOf } from "./fields.js";
-import { download, resendAllDialog, resendDialog, whole } from "./produce.js";
-import { Table, button, card, choice, count, dialog, field, form, go, h, notice, parseInteger, parseTime, poll, save, taskButton, time, unless, url } from "./ui.js";
-/** @import {Message, Partition} from "./api.js" */
+import { bytesOf, sum } from "./api.js";
+import { beginning, preview, textOf, viewer } from "./fields.js";
+import { downloadAll, downloadRecord, recordUrl, resendAllDialog, resendRecordDialog } from "./produce.js";
+import { Search, wholeRecord } from "./search.js";
+import { Table, button, card, choice, count, dialog, field, form, go, h, notice, parseInteger, parseTime, poll, save, size, taskButton, time, unless, url } from "./ui.js";
+/** @import {Message} from "./api.js" */
 /** @import {Item} from "./fields.js" */
+/** @import {Direction, Found} from "./search.js" */
 /** @import {Page} from "./ui.js" */
+/** @typedef {Record<string, string>} Query */
 
-const KEPT_RECORDS = 5000;
-const KEPT_BYTES = 64e6;
-const SCAN_MS = 3000;
-const FIRST_PAGE = 50;
+const FIRST_RECORDS = 200;
+const FIRST_MATCHES = 5000;
+const SHOWN_PROBLEMS = 5;
+const FILTERS = ["contains", "key", "header", "field"];
 
 /** @param {string} topic @param {Item} item @param {string} refused Why the user may not resend it. */
 function inspect(topic, item, refused) {
+  const { partition, offset } = item;
   const status = h("div");
   const warning = item.transaction ? `The transaction of this record is ${item.transaction}.` : "";
-  const saveValue = async () => save(`${topic}-${item.partition}-${item.offset}.bin`, [bytesOf((await whole(topic, item)).value?.data ?? "")]);
-  dialog(`Partition ${item.partition}, offset ${item.offset}`, h("p", "toolbar", h("span", "muted", time(item.time)),
-    taskButton("Download record", status, () => download(topic, [item])), item.value ? taskButton("Download value", status, saveValue) : "",
-    unless(refused, button("Resend", () => resendDialog(topic, [item], warning && `${warning} All consumers will see the copy.`)))),
+  const saveValue = async () => save(`${topic}-${partition}-${offset}.bin`, [bytesOf((await wholeRecord(topic, partition, offset)).value?.data ?? "")]);
+  dialog(`Partition ${partition}, offset ${offset}`, h("p", "toolbar", h("span", "muted", time(item.time)),
+    h("a", { href: recordUrl(topic, item, true) }, "Link"),
+    taskButton("Download record", status, () => downloadRecord(topic, item)), item.value ? taskButton("Download value", status, saveValue) : "",
+    unless(refused, button("Resend", () => resendRecordDialog(topic, item, warning && `${warning} All consumers will see the copy.`)))),
   warning && notice(warning, "warn"), status,
   viewer("Key", item.key), viewer("Value", item.value), ...item.headers.map((header) => viewer(`Header ${textOf(header.key)}`, header.value)));
 }
 
-/** A consumer without a group. */
-class Reader {
-  /** @type {Item[]} */
-  items = [];
-  /** The next offset of each partition. @type {number[]} */
-  positions = [];
-  /** The first offset that was read of each partition. @type {number[]} */
-  firsts = [];
-  /** @type {(partition: Partition) => number} */
-  start = () => NaN;
-  /** @type {(partition: Partition) => number} */
-  end = () => NaN;
-  /** The end offset when the page was opened. @type {(partition: Partition) => number} */
-  seekEnd = () => NaN;
-  /** The last stable offset. @type {(partition: Partition) => number} */
-  stable = () => NaN;
-  /** The least timestamp that was read of each partition. @type {number[]} */
-  oldest = [];
-  /** Partitions with records behind an open transaction. */
-  blocked = 0;
-  /** Offsets at which reading stops, if not at the end. @type {number[] | null} */
-  bounded = null;
-  scanned = 0;
-  matched = 0;
-  /** Records that failed a filter, but might pass it once decoded. */
-  undecoded = 0;
+// ---- the form and its link ----
 
-  /** @param {string} topic @param {Partition[]} partitions @param {Record<string, string>} query */
-  constructor(topic, partitions, query) {
-    this.topic = topic;
-    this.query = query;
-    this.partitions = partitions;
-    this.filters = filtersOf(query);
-    this.committed = query.isolation !== "read_uncommitted";
-    this.newest = (query.from ?? "Newest") === "Newest";
-    this.limit = Math.ceil((this.filters.length ? 5000 : 200) / partitions.length);
-  }
+/** A time in a link, which means the same in every time zone. @param {number} ms */
+const linkTime = (ms) => (new Date(ms).getUTCFullYear() < 10000 ? new Date(ms).toJSON().replace(".000", "") : String(ms));
 
-  async loadEnds() {
-    const end = await offsets(this.partitions, LATEST);
-    this.stable = await offsets(this.partitions, LATEST, 1); // Later, so that it is lower only while a transaction is open.
-    this.end = this.committed ? this.stable : end;
-    this.blocked = this.partitions.filter((p) => this.end(p) < end(p)).length;
-  }
+/** A time as the form takes it, in this browser's zone. @param {number} ms */
+function localTime(ms) {
+  const date = new Date(ms);
+  if (!(ms >= 0 && date.getFullYear() < 10000)) return String(ms);
+  return `${date.toLocaleString("sv")}${ms % 1000 ? `.${String(ms % 1000).padStart(3, "0")}` : ""}`;
+}
 
-  /** @param {string} from @param {string} at */
-  async seek(from, at) {
-    const target = from === "Time" ? parseTime(at) : parseInteger(from === "Offset" ? at : "0", "an offset of 0 or more");
-    const [earliest] = await Promise.all([offsets(this.partitions, EARLIEST), this.loadEnds()]);
-    const { end } = this;
-    const start = from === "Time" ? await offsets(this.partitions, target) : earliest;
-    this.start = earliest;
-    this.seekEnd = end;
-    for (const p of this.partitions) {
-      const wanted = { Newest: end(p) - this.limit, Offset: Math.min(target, end(p)) }[from] ?? 0;
-      this.positions[p.partitionIndex] = start(p) < 0 ? end(p) : Math.max(start(p), wanted);
-    }
-    this.firsts = [...this.positions];
-  }
-
-  get withOlder() {
-    return this.partitions.filter((p) => this.firsts[p.partitionIndex] > this.start(p));
-  }
-
-  /** The records of a partition that were not read yet are taken to be no newer than this. @param {Partition} p */
-  frontier(p) {
-    return this.oldest[p.partitionIndex] ?? Infinity;
-  }
-
-  /** From this time on, the records of all partitions have been read. */
-  get horizon() {
-    return this.withOlder.reduce((time, p) => Math.max(time, this.frontier(p)), -Infinity);
-  }
-
-  /** From Newest, the records that may have unread ones between them are held back. */
-  get shown() {
-    const { horizon } = this;
-    if (!this.newest || this.filters.length || horizon === Infinity) return this.items;
-    return this.items.filter((item) => item.time >= horizon || item.offset >= this.seekEnd(/** @type {Partition} */ ({ topic: this.topic, partitionIndex: item.partition })));
-  }
-
-  /** The partitions that may have unread records among the `goal` newest. @param {number} goal */
-  lagging(goal) {
-    const cutoff = this.items.map((item) => item.time).sort((a, b) => b - a)[goal - 1] ?? -Infinity;
-    return this.withOlder.filter((p) => this.frontier(p) > cutoff);
-  }
-
-  /** Reads backwards until `goal` records can be shown, the start is reached or time is up. @param {number} goal */
-  async readOlder(goal) {
-    const [deadline, enough] = [Date.now() + SCAN_MS, this.matched + goal - this.items.length];
-    const next = () => (this.newest && !this.filters.length && goal < KEPT_RECORDS ? this.lagging(goal) : this.matched < enough ? this.withOlder : []);
-    for (let partitions = next(), factor = 1; partitions.length && Date.now() < deadline; partitions = next()) {
-      const step = new Reader(this.topic, partitions, this.query);
-      Object.assign(step, { oldest: [...this.oldest], stable: this.stable, bounded: this.firsts,
-        limit: Math.min(step.limit * factor, Math.ceil(KEPT_RECORDS / partitions.length)) });
-      step.end = (p) => this.firsts[p.partitionIndex];
-      for (const p of step.partitions) step.positions[p.partitionIndex] = Math.max(this.start(p), step.end(p) - step.limit);
-      const firsts = [...step.positions];
-      await step.read(Infinity);
-      if (step.pending.length) throw new Error("The older records did not arrive in time. Try again.");
-      const found = step.items;
-      for (const p of step.partitions) {
-        this.scanned += step.end(p) - firsts[p.partitionIndex];
-        this.firsts[p.partitionIndex] = firsts[p.partitionIndex];
-      }
-      this.oldest = step.oldest;
-      if (!found.length) factor *= 4; // Aborted or compacted records leave long gaps.
-      this.matched += found.length;
-      this.undecoded += step.undecoded;
-      this.items = [...found, ...this.items];
-      if (this.trim(goal > FIRST_PAGE ? "oldest" : "newest")) break;
-    }
-  }
-
-  /** Bounds the memory. True: records were dropped. @param {"oldest" | "newest"} kept */
-  trim(kept) {
-    const ordered = this.newest ? this.items.toSorted((a, b) => a.time - b.time) : [...this.items];
-    const before = ordered.length;
-    let bytes = 0;
-    if (kept === "newest") ordered.reverse();
-    this.items = ordered.slice(0, KEPT_RECORDS).filter((item) => (bytes += weightOf(item)) < KEPT_BYTES);
-    if (kept === "newest") this.items.reverse();
-    return this.items.length < before;
-  }
-
-  /** Follows new records and leader changes. */
-  async extend() {
-    const { partitions } = check((await metadata([this.topic])).topics[0]);
-    this.partitions = this.partitions.map((p) => partitions[p.partitionIndex] ?? p);
-    await this.loadEnds();
-    for (const p of this.partitions) if (Number.isNaN(this.positions[p.partitionIndex])) this.positions[p.partitionIndex] = this.end(p);
-  }
-
-  get pending() {
-    return this.partitions.filter((p) => this.positions[p.partitionIndex] < this.end(p));
-  }
-
-  /** @param {Message} result Of one partition. */
-  accept(result) {
-    for (const record of check(result).records) {
-      if (record.offset < this.positions[result.partition]) continue; // The tail and "Read more" may overlap.
-      if (this.bounded && record.offset >= this.bounded[result.partition]) break;
-      this.scanned++;
-      this.oldest[result.partition] = Math.min(this.oldest[result.partition] ?? Infinity, record.time);
-      if (!this.filters.every((passes) => passes(record))) {
-        if (isUndecoded(record.key) || isUndecoded(record.value)) this.undecoded++;
-        continue;
-      }
-      this.matched++;
-      this.items.push({ ...record, partition: result.partition });
-    }
-    this.positions[result.partition] = Math.max(this.positions[result.partition], result.next);
-    if (result.fault) {
-      throw new Error(`Partition ${result.partition} of ${this.topic} cannot be read at offset ${result.next}: ${result.fault}. Run "dohle repair".`);
-    }
-  }
-
-  /** Reads until there are `wanted` more matches, the end is reached or time is up. @param {number} wanted */
-  async read(wanted) {
-    const [goal, deadline] = [this.matched + wanted, Date.now() + SCAN_MS];
-    while (this.pending.length && this.matched < goal && Date.now() < deadline) {
-      // Only read_committed tells which records were aborted, and it stops at the last stable offset.
-      const levels = groupBy(this.pending, (p) => Number(this.committed || this.positions[p.partitionIndex] < this.stable(p)));
-      await Promise.all(levels.flatMap(([isolationLevel, pending]) => byLeader(pending).map(async ([broker, led]) => {
-        const partitions = led.map((p) => ({ partition: p.partitionIndex, fetchOffset: this.positions[p.partitionIndex] }));
-        const limit = Math.max(this.limit, Math.ceil(Math.min(wanted, KEPT_RECORDS) / this.partitions.length));
-        for (const result of await fetchRecords(broker, this.topic, partitions, { limit, isolationLevel, aborted: !this.committed })) this.accept(result);
-      })));
-      this.trim("newest");
-    }
+/** @param {string} text */
+function shownTime(text) {
+  try {
+    return localTime(parseTime(text));
+  } catch {
+    return text;
   }
 }
 
-/** @param {string} id @param {Record<string, string>} query */
+/** The query without empty values, and with its times in UTC. @param {Query} query @returns {Query} */
+function canonical(query) {
+  const { from, at = "", until } = query;
+  const values = { ...query, at: from === "Time" ? linkTime(parseTime(at)) : from === "Offset" && at.trim(), until: until && linkTime(parseTime(until)) };
+  return /** @type {Query} */ (Object.fromEntries(Object.entries(values).filter(([, value]) => value)));
+}
+
+/** What a new "Offset or time" is, unless the user has just said so. No partition has as many offsets as a time has milliseconds. @param {string} text */
+const kindOf = (text) => (/^[\d,]+$/.test(text.trim()) && text.replace(/\D/g, "").length < 12 ? "Offset" : "Time");
+
+/** @param {string} id @param {Query} query */
 function searchForm(id, query) {
-  const { from = "Newest", at = "" } = query;
+  const { from = "Newest", at = "", until = "" } = query;
+  /** @type {Query} */
+  const shown = { at: from === "Time" ? shownTime(at) : at, until: shownTime(until) };
+  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
   /** @param {string} label @param {string} name @param {string} placeholder */
   const filter = (label, name, placeholder) => field(label, name, { value: query[name] ?? "", placeholder, autocapitalize: "none" });
+  /** @param {string} label @param {string} name */
+  const option = (label, name) => field(label, name, { type: "checkbox", checked: Boolean(query[name]) });
   return h("div", "card inline", form([
-    choice("From", "from", ["Newest", "Oldest", "Offset", "Time"], from), field("Offset or time", "at", { value: at }),
+    choice("From", "from", ["Newest", "Oldest", "Offset", "Time"], from), field("Offset or time", "at", { value: shown.at, placeholder: zone, title: zone }),
+    field("Until", "until", { value: shown.until, placeholder: "The end", title: zone }),
     field("Partition", "partition", { value: query.partition ?? "", type: "number", min: "0", placeholder: "All" }),
     choice("Isolation", "isolation", ["read_committed", "read_uncommitted"], query.isolation), h("hr"),
     filter("Contains", "contains", "Any text"), filter("Key", "key", "The whole key"), filter("Header", "header", "name=value"),
-    filter("JSON field", "field", "customer.id=42"),
+    filter("JSON field", "field", "customer.id=42"), h("div", "", option("Contains is a regex", "regex"), option("Key is hex", "hex")),
   ], "Show", (values) => {
-    if (values.at && values.at !== at && !["Offset", "Time"].includes(values.from)) values.from = /^\d+$/.test(values.at.trim()) ? "Offset" : "Time";
-    go(url("topic", { id, ...Object.fromEntries(Object.entries(values).filter(([, value]) => value)) }));
+    const chosen = values.from !== from && ["Offset", "Time"].includes(values.from);
+    if (values.at && values.at !== shown.at && !chosen) values.from = kindOf(values.at);
+    // Where clocks are set back, a local time is ambiguous.
+    for (const name of ["at", "until"]) if (values[name] === shown[name]) values[name] = query[name] ?? "";
+    go(url("topic", canonical({ id, ...values })));
   }));
 }
 
-/** @param {Page} page @param {string} id @param {Partition[]} partitions @param {string} refused Why the user may not resend records. */
-export async function records(page, id, partitions, refused) {
-  const query = Object.fromEntries(page.query);
-  const { from = "Newest", at = "", partition = "" } = query;
-  page.root.append(searchForm(id, query));
-  const reader = new Reader(id, partitions.filter((p) => !partition || p.partitionIndex === Number(partition)), query);
-  if (!reader.partitions.length) throw new Error(`The topic has no partition ${partition}.`);
-  await reader.seek(from, at.trim());
-  const filtered = reader.filters.length > 0;
-  /** @type {Table<Item>} */
-  const list = new Table([
-    ["Time", (r) => r.time, (r) => time(r.time)], ["Partition", (r) => r.partition],
-    ["Offset", (r) => r.offset, (r) => (r.transaction ? h("span", "", String(r.offset), h("small", "muted note", r.transaction)) : String(r.offset))],
-    ["Key", (r) => beginning(r.key), (r) => preview(r.key)], ["Value", (r) => beginning(r.value), (r) => preview(r.value)],
-    ["", () => 0, (r) => button("Open", () => inspect(id, r, refused))],
-  ], filtered ? "None of the records read matches. Choose Oldest to search from the start." : "No records here. Produce one, or start the live tail.", from === "Newest" ? -1 : 1);
-  const [progress, failure] = [h("span", "muted"), h("div")];
-  const more = button("Read more", () => load(reader.read(100)));
-  const older = button("Read older", () => {
-    older.disabled = true;
-    return load(reader.readOlder(reader.shown.length + 100)).finally(() => { older.disabled = false; });
-  });
-  const exports = h("span", "toolbar end", taskButton("Download", failure, () => download(id, reader.shown)),
-    unless(refused, button("Resend all", () => resendAllDialog(id, reader.shown))));
-  const tail = button("Live tail", () => {
-    tail.ariaPressed = String(tail.ariaPressed !== "true");
-    list.order = { column: 0, direction: -1 };
-    list.render(0);
-  });
-  /** @param {Promise<void>} reading */
-  async function load(reading) {
-    await reading.then(() => failure.replaceChildren(), (error) => failure.replaceChildren(notice(error)));
-    const failed = failure.hasChildNodes();
-    const unavailable = reader.partitions.filter((p) => Number.isNaN(reader.end(p) + reader.positions[p.partitionIndex])).length;
-    if (unavailable) failure.append(notice(`Partitions that are not available: ${unavailable}.`, "warn"));
-    if (reader.undecoded) failure.append(notice(`Records that were filtered out without being decoded: ${count(reader.undecoded)}.`, "warn"));
-    if (reader.blocked) failure.append(notice(`Partitions that stop at an open transaction: ${reader.blocked}. read_uncommitted reads past it.`, "warn"));
-    if (reader.newest && !filtered && !failed && (reader.horizon === Infinity || (reader.pending.length && tail.ariaPressed !== "true"))) {
-      failure.append(notice("Not all partitions were read in time, so newer records may be missing.", "warn"));
-    }
-    const { shown } = reader;
-    list.show(shown);
-    list.element.hidden = failed && !shown.length;
-    exports.hidden = !shown.length;
-    more.hidden = !reader.pending.length;
-    older.hidden = !reader.withOlder.length;
-    progress.textContent = `${count(shown.length)} shown of ${count(reader.scanned)} read`;
+/** The bytes in the form that the node takes. @param {string} text */
+function hexField(text) {
+  const digits = text.replace(/^\s*0x|\s/gi, "");
+  if (!/^([\da-f]{2})+$/i.test(digits)) throw new Error("Enter the key as pairs of hex digits, such as 00 00 00 2a.");
+  return { size: digits.length / 2, data: btoa(digits.replace(/../g, (pair) => String.fromCharCode(parseInt(pair, 16)))) };
+}
+
+/** The input of the `search` call. @param {string} topic @param {Query} query @returns {Message} */
+function requestOf(topic, query) {
+  const { from = "Newest", at = "", until, partition, record, isolation, late, contains, regex, key, hex, header, field } = query;
+  if (record) {
+    const [index, offset = ""] = record.split("-");
+    return { topic, from: "Offset", partition: parseInteger(index, "a partition"), at: parseInteger(offset, "an offset"), isolation };
   }
-  // One partition may have all the newest records, and the last offsets of each may have none.
-  await load(reader.newest ? reader.read(Infinity).then(() => reader.readOlder(filtered ? 0 : FIRST_PAGE)) : reader.read(100));
-  await poll(page.root.appendChild(card("", h("div", "toolbar", tail, more, older, progress, exports), failure, list.element)), 1000, async () => {
-    if (tail.ariaPressed !== "true") return;
-    await reader.extend();
-    if (reader.pending.length) await load(reader.read(KEPT_RECORDS));
+  const request = { topic, from, isolation, late: Boolean(late), contains, regex: Boolean(regex), header, field, key: key && hex ? hexField(key) : key,
+    at: from === "Time" ? parseTime(at) : parseInteger(from === "Offset" ? at : "0", "an offset of 0 or more"),
+    untilMs: until ? parseTime(until) : undefined, partition: partition ? parseInteger(partition, "a partition") : undefined };
+  if (from === "Time" && Number(request.untilMs) <= Number(request.at)) throw new Error("Until must be later than the time to read from.");
+  return request;
+}
+
+// ---- what the list lacks ----
+
+/** Why the list does not begin with the offset that was asked for. @param {Search} search @param {boolean} filtered */
+function missingOffset({ request, partitions, items, recreated }, filtered) {
+  const { from, at } = request;
+  if (from !== "Offset" || recreated || !partitions.length || partitions.some((p) => p.problem)) return "";
+  const gone = partitions.filter((p) => p.start > at);
+  if (gone.length) return `Offset ${at} has been deleted from ${gone.length > 1 ? `${gone.length} partitions` : `partition ${gone[0].partition}, which now begins at ${gone[0].start}`}.`;
+  if (partitions.every((p) => p.end <= at) && !items.length) return `There is no offset ${at} yet.${kindOf(String(at)) === "Time" ? " If it is a time, choose From: Time." : ""}`;
+  const skipped = partitions.length === 1 && !filtered && partitions[0].high > at && items.length && !items.some((item) => item.offset === at);
+  return skipped ? `Offset ${at} has no record to show. It was removed by compaction, was aborted, or is a transaction's marker.` : "";
+}
+
+/** @param {Search} search @param {boolean} filtered */
+function warnings(search, filtered) {
+  const { problems, totals, state, partitions } = search;
+  const blocked = partitions.filter((p) => p.blocked).length;
+  const disordered = state[search.direction].left ? search.disordered : [];
+  return [
+    search.recreated && "The topic has been deleted and created again. These are the records of the new topic.",
+    search.droppedMs === -Infinity && missingOffset(search, filtered),
+    problems.length && `The list lacks records of ${count(problems.length)} of ${count(partitions.length)} partitions. ${problems.slice(0, SHOWN_PROBLEMS).join(" ")}`,
+    totals.undecoded && `Records that were filtered out without being decoded: ${count(totals.undecoded)}. The first: ${search.undecodedReason}`,
+    totals.deleted && `Offsets that were deleted before the search reached them: ${count(totals.deleted)}.`,
+    blocked && `Partitions that stop at an open transaction: ${count(blocked)}. read_uncommitted reads past it.`,
+    disordered.length && `The timestamps of partition ${disordered.slice(0, SHOWN_PROBLEMS).join(", ")} are out of order, so any time may still gain records.`,
+  ].filter(Boolean).map((text) => notice(text, "warn"));
+}
+
+/** For which times the list is complete. @param {Search} search @param {Set<Direction>} directions Those that were read. */
+function extent(search, directions) {
+  const { state, droppedMs } = search;
+  const open = [...directions].filter((direction) => state[direction].left > 0);
+  if (open.some((direction) => state[direction].pointMs === undefined)) return "Some partitions have not been read yet.";
+  const since = Math.max(droppedMs, open.includes("earlier") ? state.earlier.pointMs : -Infinity);
+  const bounds = [since > -Infinity && `after ${localTime(since)}`, open.includes("later") && `before ${localTime(state.later.pointMs)}`].filter(Boolean);
+  if (search.problems.length) return bounds.length ? `The other partitions are complete ${bounds.join(" and ")}.` : "";
+  return bounds.length ? `The list is complete ${bounds.join(" and ")}.` : "The list is complete.";
+}
+
+/** A long topic is not read to its end for a range that ends earlier. @param {Search} search @param {Query} query */
+function lateRecords({ partitions }, query) {
+  const rest = sum(partitions.map((p) => p.rest ?? 0));
+  return rest ? h("p", "muted", "Each partition is searched up to its first record from Until on. ",
+    h("a", { href: url("topic", { ...query, late: "on" }) }, `Search the other ${count(rest)} offsets for late records`)) : "";
+}
+
+/** A full list goes on in a new one. @param {Search} search @param {Query} query */
+function continuation({ direction, state }, query) {
+  const { left, pointMs } = state[direction];
+  /** @type {Query} */
+  const range = direction === "later" ? { from: "Time", at: linkTime(pointMs) } : { until: linkTime(pointMs + 1) };
+  return h("p", "notice warn", "The list is full. Download takes the whole result. ",
+    left && pointMs >= 0 ? h("a", { href: url("topic", { ...query, record: "", ...range }) }, "Continue in a new list") : "");
+}
+
+// ---- the page ----
+
+class Results {
+  /** The read in progress, apart from the live tail. @type {Direction | null} */
+  reading = null;
+  /** Whether the last read has ended early. The list then also shows the records ahead of its complete part. */
+  interrupted = false;
+  /** How many records were asked for in each direction that was read. @type {Map<Direction, number>} */
+  goals = new Map();
+  /** Ends the read in progress. */
+  abort = () => {};
+  failure = h("div");
+  notices = h("div");
+  bar = h("progress", { ariaLabel: "Searched" });
+  status = h("p", { className: "muted", role: "status" });
+  stop = button("Stop", () => this.abort());
+  tail = button("Live tail", () => this.toggleTail());
+  more = { later: button("Read more", () => this.read("later")), earlier: button("Read older", () => this.read("earlier")) };
+
+  /** @param {string} id @param {Query} query @param {string} refused */
+  constructor(id, query, refused) {
+    this.query = query;
+    this.search = new Search(requestOf(id, query));
+    this.filtered = !query.record && FILTERS.some((name) => query[name]);
+    /** @type {(text: string | undefined) => Node | string} */
+    const note = (text) => (text ? h("small", "muted note", text) : "");
+    /** @type {Table<Found>} */
+    this.list = new Table([
+      ["Time", (r) => r.time, (r) => h("span", "", time(r.time), note(this.search.isAhead(r) ? "past the complete part" : ""))], ["Partition", (r) => r.partition],
+      ["Offset", (r) => r.offset, (r) => h("span", "", h("a", { href: recordUrl(id, r, true) }, String(r.offset)), note(r.transaction))],
+      ["Key", (r) => beginning(r.key), (r) => h("div", "key", preview(r.key))], ["Value", (r) => beginning(r.value), (r) => preview(r.value)],
+      ["", () => 0, (r) => button("Open", () => inspect(id, r, refused))],
+    ], this.filtered ? "No record matches." : "No records here. Produce one, or start the live tail.", this.search.direction === "earlier" ? -1 : 1);
+    this.exports = h("span", "toolbar end", button("Download", () => downloadAll(id, this.search)),
+      unless(refused, button("Resend all", () => resendAllDialog(id, this.search))));
+    this.element = card("", h("div", "toolbar", this.tail, this.stop, this.more.later, this.more.earlier, this.bar, this.exports),
+      this.status, this.failure, this.notices, this.list.element);
+  }
+
+  get tailing() {
+    return this.tail.ariaPressed === "true";
+  }
+
+  /** The tail continues the list only if no gap would remain. */
+  toggleTail() {
+    const { id, partition, isolation, regex, hex, until } = this.query;
+    if (!this.tailing && (until || (this.search.direction === "later" && this.search.state.later.left))) {
+      go(url("topic", canonical({ id, partition, isolation, regex, hex, ...Object.fromEntries(FILTERS.map((name) => [name, this.query[name]])), tail: "on" })));
+      return;
+    }
+    this.tail.ariaPressed = String(!this.tailing);
+    this.goals.set("later", this.goals.get("later") ?? 0);
+    this.list.order = { column: 0, direction: -1 };
+    this.list.render(0);
+    this.show();
+  }
+
+  /** Reads the first records in that direction, or goes on after an interruption, or else doubles them. @param {Direction} direction */
+  async read(direction) {
+    const settled = this.search.settled(direction);
+    const goal = Math.max(this.goals.get(direction) ?? 0, this.filtered ? FIRST_MATCHES : FIRST_RECORDS);
+    this.goals.set(direction, settled < goal ? goal : 2 * settled);
+    let wanted = true;
+    const aborted = new Promise((resolve) => { this.abort = () => resolve(true); });
+    this.reading = direction;
+    this.failure.replaceChildren();
+    this.show();
+    const finished = this.search.read(direction, Number(this.goals.get(direction)), () => wanted && this.element.isConnected, () => this.show());
+    this.interrupted = await Promise.race([aborted, finished.then(() => false, (error) => {
+      if (wanted) this.failure.append(notice(error));
+      return true;
+    })]);
+    wanted = false;
+    this.reading = null;
+    this.show();
+  }
+
+  showButtons() {
+    const { search, reading } = this;
+    const { state, isFull } = search;
+    for (const direction of /** @type {Direction[]} */ (["earlier", "later"])) {
+      const unfinished = state[direction].left > 0 || (direction === search.direction && (!state.cursor || search.problems.length > 0));
+      const taken = direction === "later" ? this.tailing : search.droppedMs > -Infinity;
+      this.more[direction].hidden = Boolean(reading) || !unfinished || taken || isFull;
+    }
+    this.stop.hidden = this.bar.hidden = !reading;
+    this.exports.hidden = !search.items.length;
+    this.tail.disabled = !state.cursor;
+  }
+
+  show() {
+    const { search, reading } = this;
+    const { state, searched } = search;
+    const directions = new Set(this.goals.keys());
+    const left = [...directions].reduce((total, direction) => total + state[direction].left, 0);
+    const paused = !reading && !this.interrupted && !this.tailing && !search.isFull;
+    const shown = paused ? search.items.filter((item) => !search.isAhead(item)) : search.items;
+    this.list.show(shown);
+    this.list.element.hidden = !shown.length && (left > 0 || !state.cursor || search.problems.length > 0);
+    this.element.ariaBusy = String(Boolean(reading));
+    if (state.cursor) {
+      Object.assign(this.bar, { max: searched + left || 1, value: searched });
+      this.status.textContent = `${count(shown.length)} shown. Searched ${count(searched)} of ${count(searched + left)} offsets${
+        this.filtered ? ` (${size(search.totals.bytes)})` : ""}. ${extent(search, directions)}`;
+    }
+    const notices = h("div", "", ...warnings(search, this.filtered), lateRecords(search, this.query), search.isFull && !this.tailing ? continuation(search, this.query) : "");
+    if (notices.textContent !== this.notices.textContent) this.notices.replaceChildren(...notices.childNodes); // A screen reader announces each new one.
+    this.showButtons();
+  }
+}
+
+/** @param {Page} page @param {string} id @param {string} refused Why the user may not resend records. */
+export async function records(page, id, refused) {
+  page.root.append(searchForm(id, Object.fromEntries(page.query)));
+  const query = canonical(Object.fromEntries(page.query));
+  if (page.root.isConnected) history.replaceState(null, "", url("topic", query));
+  const results = new Results(id, query, refused);
+  const { search, element } = results;
+  const { partition, at } = search.request;
+  if (query.record) page.root.append(h("p", "", `Partition ${partition}, from offset ${at}. `, h("a", { href: url("topic", { id }) }, "Show all partitions")));
+  page.root.append(element);
+  if (query.tail) results.toggleTail();
+  void results.read(search.direction).then(() => {
+    const item = query.open && search.items.find(({ offset }) => offset === at);
+    if (item && element.isConnected) inspect(id, item, refused);
+  });
+  await poll(element, 1000, async () => {
+    if (results.tailing && search.state.cursor) await search.follow(() => results.tailing && element.isConnected, () => results.show());
   });
 }

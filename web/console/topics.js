@@ -176,5 +176,5 @@ export async function topic(page) {
   else if (tab === "Access") await topicAccess(page, id, refused);
   else if (tab === "Partitions") view = await partitionsTab(page, (await replication(id)).topics[0] ?? entry, findings);
   else if (refused("Read")) page.root.append(notice(`Not authorized. ${refused("Read")}`, "warn"));
-  else await records(page, id, entry.partitions, refused("Write") && await onAnyTopic("Write"));
+  else await records(page, id, refused("Write") && await onAnyTopic("Write"));
 }

@@ -29,8 +29,8 @@ static const struct handler {
     {"kafka",           web_kafka,            false},
     {"task",            web_task,             false},
     {"permissions",     web_permissions,      false},
-    {"fetch",           web_fetch,            false},
     {"batch",           web_batch,            false},
+    {"copies",          web_copies,           false},
     {"topic-schemas",   web_schemas_of_topic, false},
     {"registry",        web_subjects,         false},
     {"traffic",         web_traffic,          false},
@@ -50,6 +50,17 @@ int32_t web_number(struct json_object *object, const char *name)
 {
     struct json_object *value = json_object_object_get(object, name);
     return json_object_is_type(value, json_type_int) ? json_object_get_int(value) : -1;
+}
+
+int64_t web_integer(struct json_object *object, const char *name, int64_t otherwise)
+{
+    struct json_object *value = json_object_object_get(object, name);
+    return json_object_is_type(value, json_type_int) ? json_object_get_int64(value) : otherwise;
+}
+
+bool web_flag(struct json_object *object, const char *name)
+{
+    return json_object_get_boolean(json_object_object_get(object, name));
 }
 
 bool web_json_fits(struct web_call *call, struct view text)

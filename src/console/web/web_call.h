@@ -21,7 +21,9 @@ struct web {
     struct serde *serde;     /* For an external schema registry, and the libraries of all others. */
     _Atomic int task_count;  /* In progress. */
     _Atomic int login_count; /* In progress. */
-    struct oidc_client sso;  /* Without its profile. An empty id: single sign-on is off. */
+    _Atomic int search_count, long_search_count; /* In progress. */
+    _Atomic int64_t search_refused_ms;           /* When one was last turned away. */
+    struct oidc_client sso;         /* Without its profile. An empty id: single sign-on is off. */
     _Atomic int sso_login_count;    /* In progress. */
     _Atomic int renewal_count;      /* Of sessions' tokens, in progress. */
     _Atomic int unknown_count;      /* Calls in progress whose session is not in the metadata. */
@@ -72,6 +74,8 @@ struct web_call {
 /* Members of a JSON object: the null view or -1 if missing or of another type. NUL follows text. */
 struct view web_text(struct json_object *object, const char *name);
 int32_t web_number(struct json_object *object, const char *name);
+int64_t web_integer(struct json_object *object, const char *name, int64_t otherwise);
+bool web_flag(struct json_object *object, const char *name);
 
 /* json-c allocates outside the request's limit, so its input is bounded before parsing. */
 MUST_USE bool web_json_fits(struct web_call *call, struct view text);
@@ -146,8 +150,8 @@ bool web_sso_finish(struct web_call *call);
 bool web_logout(struct web_call *call);
 bool web_kafka(struct web_call *call);
 bool web_permissions(struct web_call *call);
-bool web_fetch(struct web_call *call);
 bool web_batch(struct web_call *call);
+bool web_copies(struct web_call *call);
 bool web_subjects(struct web_call *call);
 bool web_traffic(struct web_call *call);
 bool web_group_timeline(struct web_call *call);

@@ -55,10 +55,58 @@ static struct serde *serde_of(struct web_call *call, struct serde_error *error)
 
 void web_schemas_begin(struct web_schemas *schemas, struct web_call *call, struct view topic)
 {
-    *schemas = (struct web_schemas){
-        .call = call, .topic = topic, .deadline_ms = clock_now_ms() + DECODE_MS};
+    *schemas = (struct web_schemas){.call = call, .topic = topic};
     out_init(&schemas->json, &call->http->mem);
     out_init(&schemas->readable, &call->http->mem);
+}
+
+void web_schemas_start_clock(struct web_schemas *schemas)
+{
+    schemas->deadline_ms = clock_now_ms() + DECODE_MS;
+}
+
+/* Into `json`. Without `uses_registry`, it only finds the schema id. */
+static void decode(struct web_schemas *schemas,
+                   const struct record_filter_field *field,
+                   bool uses_registry,
+                   struct serde_decoded *out)
+{
+    const struct serde_record *record = &field->record;
+    struct serde_choice by_id = {.readable = field->readable, .path = field->path};
+    if (schemas->call != NULL) schemas->serde = serde_of(schemas->call, &schemas->refusal);
+    schemas->call = NULL;
+    if (serde_is_internal_topic(schemas->topic))
+        serde_decode_internal(schemas->topic, field->key, record->is_key ? NULL : &record->bytes,
+                              &schemas->json, out);
+    else
+        serde_decode(uses_registry ? schemas->serde : NULL, &by_id, record, &schemas->json, out);
+    if (schemas->refusal.text[0] != '\0' && serde_id_is_set(&out->id))
+        out->problem = schemas->refusal;
+}
+
+static bool has_readable_form(const struct serde_decoded *decoded)
+{
+    return decoded->format != NULL && serde_id_is_set(&decoded->id) &&
+           strcmp(decoded->format, "json") != 0;
+}
+
+enum record_filter_decoding web_schemas_decode_for_filter(void *context,
+                                                          const struct record_filter_field *field,
+                                                          struct view *json)
+{
+    struct web_schemas *schemas = context;
+    struct serde_decoded decoded;
+    if (field->readable && !schemas->may_be_readable) return FILTER_PLAIN;
+    decode(schemas, field, true, &decoded);
+    schemas->may_be_readable = has_readable_form(&decoded);
+    *json = out_so_far(&schemas->json);
+    if (decoded.format != NULL) return FILTER_DECODED;
+    bool has_problem = decoded.problem.text[0] != '\0';
+    if (!has_problem && !serde_id_is_set(&decoded.id)) return FILTER_PLAIN;
+    if (schemas->first_problem.text[0] == '\0')
+        (void)snprintf(schemas->first_problem.text, sizeof(schemas->first_problem.text), "%s",
+                       has_problem ? decoded.problem.text : "the console has no schema registry");
+    return FILTER_UNDECODABLE;
 }
 
 /* Only schemas that fit a record are sent, so that an id alone does not reveal one. Returns the
@@ -108,19 +156,10 @@ void web_schemas_decode(struct web_schemas *schemas,
                         const struct serde_record *record,
                         struct json_writer *writer)
 {
-    static const struct serde_choice by_id = {0};
     struct serde_decoded decoded;
     char id[SERDE_ID_BYTES];
-    if (schemas->call != NULL) schemas->serde = serde_of(schemas->call, &schemas->refusal);
-    schemas->call = NULL;
     bool late = schemas->serde != NULL && clock_now_ms() > schemas->deadline_ms;
-    if (serde_is_internal_topic(schemas->topic))
-        serde_decode_internal(schemas->topic, key, record->is_key ? NULL : &record->bytes,
-                              &schemas->json, &decoded);
-    else
-        serde_decode(late ? NULL : schemas->serde, &by_id, record, &schemas->json, &decoded);
-    if (schemas->refusal.text[0] != '\0' && serde_id_is_set(&decoded.id))
-        decoded.problem = schemas->refusal;
+    decode(schemas, &(struct record_filter_field){.record = *record, .key = key}, !late, &decoded);
     if (late && serde_id_is_set(&decoded.id))
         (void)snprintf(decoded.problem.text, sizeof(decoded.problem.text),
                        "earlier records or the schema registry took too long; read again");
@@ -133,22 +172,27 @@ void web_schemas_decode(struct web_schemas *schemas,
     if (decoded.format == NULL) return;
     JSON_PUT(writer, JSON_STRING("decoded", out_so_far(&schemas->json)));
     if (!serde_id_is_set(&decoded.id)) return;
-    if (strcmp(decoded.format, "json") != 0) put_readable(schemas, record, writer);
+    if (has_readable_form(&decoded)) put_readable(schemas, record, writer);
     const char *text_key = add_text(schemas, record, &decoded.id);
     if (text_key == NULL || strcmp(text_key, serde_id_text(&decoded.id, id)) != 0)
         JSON_PUT(writer, JSON_TEXT("schemaKey", text_key != NULL ? text_key : ""));
 }
 
-void web_schemas_end(struct web_schemas *schemas, struct json_writer *writer)
+void web_schemas_put_texts(const struct web_schemas *schemas, struct json_writer *writer)
 {
     JSON_PUT(writer, JSON_OBJECT("schemas"));
     for (uint32_t i = 0; i < schemas->text_count; i++) {
         const struct web_schemas_text *text = &schemas->texts[i];
         if (text->schema != NULL)
             JSON_PUT(writer, JSON_STRING(text->key, serde_schema_text(text->schema)));
-        serde_schema_release(text->schema);
     }
     JSON_PUT(writer, JSON_END);
+}
+
+void web_schemas_end(struct web_schemas *schemas)
+{
+    for (uint32_t i = 0; i < schemas->text_count; i++)
+        serde_schema_release(schemas->texts[i].schema);
     out_free(&schemas->json);
     out_free(&schemas->readable);
 }

@@ -13,6 +13,9 @@ struct task {
     FILE *errors;      /* In memory. */
 };
 
+/* In web_search.c. It writes `result`, or reports an error to `talk` and returns false. */
+bool web_task_search(struct task *task);
+
 /* In web_admin.c. Each writes `result`, or reports an error to `talk` and returns false. */
 bool web_task_login(struct task *task);
 bool web_task_topic_access(struct task *task);

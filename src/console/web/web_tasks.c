@@ -465,6 +465,7 @@ bool web_task(struct web_call *call)
         {"topics",         topics                 },
         {"topic-loss",     topic_loss             },
         {"load",           load                   },
+        {"search",         web_task_search        },
         {"groups",         groups                 },
         {"plan-config",    plan_config            },
         {"plan-reset",     plan_reset             },

@@ -205,7 +205,7 @@ class ExactValues:
             assert status == 0 and usage.ru_maxrss < 100 * 1024, (extension, status, usage.ru_maxrss)
 
     def test_the_console_shows_dates_and_uses_the_topic_schema(self):
-        topic, request = self.dohle.topic(), {"replicaId": -1, "topics": [{"partitions": [{"partition": 0, "partitionMaxBytes": 100000}]}]}
+        topic = self.dohle.topic()
         # On a busy machine, a call can run out of its time for the registry.
         wait_for("no schemas", lambda: self.console.call("topic-schemas", topic=topic) == {})
         text = json.dumps(record("D", at={"type": "long", "logicalType": "timestamp-micros"}, day={"type": "int", "connect.name": "io.debezium.time.Date"}))
@@ -216,10 +216,13 @@ class ExactValues:
         call = json.dumps({"topic": topic, "key": None, "value": '{"at": -1, "day": 1.0}', "valueSchema": {}, "headers": []})
         status, body = wait_for("the batch", lambda: (response := self.console.send("/console/api/batch", call))[0] != 502 and response)
         assert status == 200 and framed(avro, b"\x01\x02") in base64.b64decode(json.loads(body)["records"]), body
-        request["topics"][0]["topic"] = self.dohle.topic(framed(avro, b"\x01\x02"), framed(proto, b"\0\x0a\x05\x0a\x01\xfb\x18\x02"))
+        request = {"name": "search", "from": "Oldest"}
+        request["topic"] = self.dohle.topic(framed(avro, b"\x01\x02"), framed(proto, b"\0\x0a\x05\x0a\x01\xfb\x18\x02"))
 
         def readable():
-            records = self.console.call("fetch", limit=9, request=json.dumps(request))["partitions"][0]["records"]
+            records = self.console.call("task", **request)["result"]["records"]
             return all("decoded" in r["value"] for r in records) and [r["value"].get("readable") for r in records]
 
         assert wait_for("decoded records", readable) == ['{"at":"1969-12-31T23:59:59.999999Z","day":"1970-01-02"}', '{"price":-0.05}']
+        for field, offset in ("day=1970-01-02", 0), ("day=1", 0), ("price=-0.05", 1):
+            wait_for(field, lambda f=field, o=offset: [r["offset"] for r in self.console.call("task", **request, field=f)["result"]["records"]] == [o])

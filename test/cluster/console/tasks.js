@@ -93,10 +93,10 @@ async function filters() {
     await open("topic", { id: "orders", partition: 0, from: "Oldest", ...query });
     assert.deepEqual(await column(3), expected, JSON.stringify(query));
   }
-  await confirm({ field: "a..b" }, "Show");
-  await see("Enter a JSON field");
+  await confirm({ field: "=7" }, "Show");
+  await see("JSON field: ", ".notice");
   await confirm({ field: "", header: "odd=0" }, "Show");
-  await see("5 shown of 10 read");
+  await see("5 shown. Searched 10 of 10 offsets");
   await shot("filters");
 }
 
@@ -108,8 +108,10 @@ const decoding = () => eventually(async () => {
   assert.match(truncated, /^00 00 00 00 02 .*schema 2; not decoded: ./);
   assert.match(unknown, /^00 00 00 00 63 .*schema 99; not decoded: ./);
   await shot("decoded");
-  await open("topic", { id: "typed", key: markup, field: "id=9007199254740993" });
-  assert.deepEqual(await column(3), ["0"]);
+  for (const query of [{ key: markup }, {}]) {
+    await open("topic", { id: "typed", field: "id=9007199254740993", ...query });
+    assert.deepEqual(await column(3), ["0"]);
+  }
   await see("without being decoded: 2.");
   await click("Open");
   await see('"id": 9007199254740993', "pre");
@@ -192,10 +194,12 @@ async function downloadAndResend() {
   assert.equal(original.length, 3);
   await open("topic", { id: "blobs", from: "Oldest" });
   assert.deepEqual(parseLines(String(await saved("Download"))), original);
+  await click("Close");
   await click("Open");
   assert.ok((await saved("Download value")).equals(Buffer.from(original[0].valueBase64, "base64")));
   await click("Close");
   await click("Resend all");
+  await see("Send 3 records", "dialog button");
   await shot("resend");
   await confirm({ topic: "copies" }, "Send 3 records");
   assert.deepEqual(content(consume("copies")), content(original));
