@@ -24,12 +24,16 @@ static struct activity_load unknown_load(void)
     return load;
 }
 
-/* A sum is unknown only if all its parts are. */
+/* A sum is unknown only if all its parts are. Throttling is a share of the time, and the delays of
+ * the parts overlap, so the longest counts. Release 0.7.0 reports a whole delay at its start. */
 static void add_rates(struct activity_rates *into, const struct activity_rates *from)
 {
-    for (int i = 0; i < ACTIVITY_COUNTERS; i++)
-        if (!isnan(from->per_s[i]))
-            into->per_s[i] = from->per_s[i] + (isnan(into->per_s[i]) ? 0 : into->per_s[i]);
+    for (int i = 0; i < ACTIVITY_COUNTERS; i++) {
+        double known = isnan(into->per_s[i]) ? 0 : into->per_s[i];
+        double part = from->per_s[i];
+        if (isnan(part)) continue;
+        into->per_s[i] = i == ACTIVITY_THROTTLE_MS ? MAX(known, MIN(part, 1000.0)) : known + part;
+    }
 }
 
 static void add_size(struct activity_load *into, const struct activity_load *from)
@@ -72,12 +76,13 @@ static void add_client(struct comparison *c,
         out->items = grown;
         out->capacity = capacity;
     }
-    out->items[out->count++] = (struct activity_user){
-        .load = {*rates, -1},
+    out->items[out->count] = (struct activity_user){
+        .load = unknown_load(),
         .user = row->texts[ACTIVITY_NAME],
         .client_id = row->texts[ACTIVITY_CLIENT_ID],
         .address = row->texts[ACTIVITY_ADDRESS],
     };
+    add_rates(&out->items[out->count++].load.rates, rates);
 }
 
 static void add_row(void *context,

@@ -162,6 +162,12 @@ static void add_records(struct activity_counts *counts, const struct meter_recor
         records->records;
 }
 
+static inline uint64_t add_throttle(struct activity_counts *counts, const struct request *request)
+{
+    if (request->throttle_ms <= 0) return 0;
+    return activity_counts_throttle(counts, io_now_ms(request->shard->io), request->throttle_ms);
+}
+
 /* Adds one partition's part of the request. */
 static inline void add_share(struct activity_counts *counts,
                              const struct request *request,
@@ -172,7 +178,7 @@ static inline void add_share(struct activity_counts *counts,
     values[ACTIVITY_REQUESTS]++;
     if (request->cpu_weight == 0 && request->throttle_ms <= 0) return;
     values[ACTIVITY_CPU_US] += (uint64_t)((double)cpu_us_of(request) * records->share + 0.5);
-    values[ACTIVITY_THROTTLE_MS] += (uint64_t)((double)request->throttle_ms * records->share + 0.5);
+    (void)add_throttle(counts, request);
 }
 
 static void count_records(struct node *node,
@@ -300,9 +306,8 @@ void meter_observe(struct shard *shard, struct request *request, const void *res
     if (request->cpu_weight > 0 || request->throttle_ms > 0) {
         uint64_t cpu_us = cpu_us_of(request);
         client->counts.values[ACTIVITY_CPU_US] += cpu_us;
-        client->counts.values[ACTIVITY_THROTTLE_MS] += (uint64_t)request->throttle_ms;
         client->score += cpu_us * ACTIVITY_CPU_US_SCORE;
-        meter->total.values[ACTIVITY_THROTTLE_MS] += (uint64_t)request->throttle_ms;
+        meter->total.values[ACTIVITY_THROTTLE_MS] += add_throttle(&client->counts, request);
     }
     if (request->api->key == API_PRODUCE) count_produce(node, request, client, response);
     if (request->api->key == API_SHARE_FETCH && response != NULL)

@@ -3,7 +3,7 @@
  * A shard has a meter only while somebody asks for its report, and for ACTIVITY_WATCH_MS after
  * that. It counts the requests of its own connections, whichever shard owns their partitions.
  *
- * Memory: the node's. About 470 KiB, 120 bytes for each partition with traffic, and 64 KiB for each
+ * Memory: the node's. About 480 KiB, 130 bytes for each partition with traffic, and 72 KiB for each
  * watched topic. Thread: the shard's. */
 #pragma once
 
@@ -80,7 +80,7 @@ struct meter_records {
     struct meter_key key;
     bool produced;
     uint64_t bytes, records;
-    /* Its part, from 0 to 1, of the request's processor time and throttle time. */
+    /* Its part, from 0 to 1, of the request's processor time. */
     double share;
 };
 

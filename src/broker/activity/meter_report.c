@@ -22,7 +22,9 @@ struct report {
 static void put_row(struct report *report, const struct activity_row *row)
 {
     uint8_t bytes[ACTIVITY_ROW_BYTES_MAX];
-    out_view(&report->rows, activity_row_write(row, bytes));
+    struct activity_row present = *row;
+    present.counts = activity_counts_at(row->counts, io_now_ms(report->request->shard->io));
+    out_view(&report->rows, activity_row_write(&present, bytes));
     slice_spend(report->request->shard, 1);
 }
 
@@ -38,6 +40,19 @@ static const struct meter_topic *watch_topic(struct request *request, struct nod
     return meter_watch_topic(node, topic->id);
 }
 
+/* Without the delays that are still to come, as in the rows of the clients. */
+static struct activity_counts total_of(struct node *node)
+{
+    const struct meter *meter = node->meter;
+    struct activity_counts total = meter->total;
+    int64_t now_ms = io_now_ms(node->io);
+    for (uint32_t i = 0; i < ACTIVITY_CLIENTS; i++)
+        total.values[ACTIVITY_THROTTLE_MS] -=
+            (uint64_t)MAX(meter->clients.entries[i].counts.throttle_end_ms - now_ms, 0);
+    total.values[ACTIVITY_CPU_US] = (uint64_t)io_cpu_ns(node->io) / 1000;
+    return total;
+}
+
 static void put_shard_and_clients(struct report *report, struct node *node)
 {
     const struct meter *meter = node->meter;
@@ -51,9 +66,8 @@ static void put_shard_and_clients(struct report *report, struct node *node)
                         .number = (uint64_t)(io_now_ms(node->io) - meter->start_ms),
                         .texts = {view_of(&meter->id, sizeof(meter->id))},
                     });
-    struct activity_row total = {.kind = ACTIVITY_TOTAL, .counts = meter->total};
-    total.counts.values[ACTIVITY_CPU_US] = (uint64_t)io_cpu_ns(node->io) / 1000;
-    if (sees_all) put_row(report, &total);
+    if (sees_all)
+        put_row(report, &(struct activity_row){.kind = ACTIVITY_TOTAL, .counts = total_of(node)});
     if (topic != NULL)
         put_row(report, &(struct activity_row){.kind = ACTIVITY_TOPIC, .serial = topic->serial});
     for (uint32_t i = 0; i < ACTIVITY_CLIENTS; i++) {

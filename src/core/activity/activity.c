@@ -1,8 +1,26 @@
 /* activity.c - see activity.h. */
 #include "core/activity/activity.h"
 
-_Static_assert(sizeof(((struct activity_values *)NULL)->counters) == sizeof(struct activity_counts),
+_Static_assert(sizeof(((struct activity_values *)NULL)->counters) ==
+                   sizeof(((struct activity_counts *)NULL)->values),
                "schema/tagged_fields.json has room for every counter");
+
+uint64_t activity_counts_throttle(struct activity_counts *counts, int64_t now_ms, int64_t delay_ms)
+{
+    int64_t begin_ms = MAX(now_ms, counts->throttle_end_ms);
+    if (now_ms + delay_ms <= begin_ms) return 0;
+    counts->throttle_end_ms = now_ms + delay_ms;
+    uint64_t added_ms = (uint64_t)(counts->throttle_end_ms - begin_ms);
+    counts->values[ACTIVITY_THROTTLE_MS] += added_ms;
+    return added_ms;
+}
+
+struct activity_counts activity_counts_at(struct activity_counts counts, int64_t now_ms)
+{
+    if (counts.throttle_end_ms > now_ms)
+        counts.values[ACTIVITY_THROTTLE_MS] -= (uint64_t)(counts.throttle_end_ms - now_ms);
+    return counts;
+}
 
 struct view activity_row_write(const struct activity_row *row, uint8_t out[ACTIVITY_ROW_BYTES_MAX])
 {

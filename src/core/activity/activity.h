@@ -24,13 +24,21 @@ enum activity_counter {
     ACTIVITY_RECORDS_OUT,
     ACTIVITY_REQUESTS,
     ACTIVITY_CPU_US,
-    ACTIVITY_THROTTLE_MS,
+    ACTIVITY_THROTTLE_MS, /* In which a request was delayed. TOTAL has the sum of the clients. */
     ACTIVITY_COUNTERS
 };
 
 struct activity_counts {
     uint64_t values[ACTIVITY_COUNTERS];
+    int64_t throttle_end_ms; /* The counter already has the delays until then. Not reported. */
 };
+
+/* Counts a delay that begins now, except where it overlaps earlier ones. Returns what it added. */
+uint64_t activity_counts_throttle(struct activity_counts *counts, int64_t now_ms, int64_t delay_ms);
+
+/* The counters for a report, without the part of a delay that is still to come. A throttled client
+ * sends nothing, so this is all that shows it in the meantime. */
+struct activity_counts activity_counts_at(struct activity_counts counts, int64_t now_ms);
 
 /*   kind       serial                             number              texts
  *   SHARD      the serial of its next new row     ms since it began   an id of this period of

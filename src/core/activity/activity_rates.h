@@ -9,7 +9,7 @@ struct activity_rates {
 };
 
 /* Gets a row of the later report, whose counters have grown or whose kind is ACTIVITY_TOTAL. Each
- * shard has its own row for a partition or client, so the rates of equal rows must be added. */
+ * shard has its own row for a partition or client, so the rates of equal rows must be combined. */
 typedef void activity_visitor(void *context,
                               const struct activity_row *row,
                               const struct activity_rates *rates);
@@ -30,10 +30,3 @@ MUST_USE enum activity_comparison activity_rates_compare(struct activity_reports
                                                          struct arena *scratch,
                                                          activity_visitor *visit,
                                                          void *context);
-
-static inline void activity_rates_add(struct activity_rates *into,
-                                      const struct activity_rates *from)
-{
-    for (int i = 0; i < ACTIVITY_COUNTERS; i++)
-        into->per_s[i] += from->per_s[i];
-}

@@ -63,6 +63,20 @@ static void test_long_ids_stay_distinct(void **state)
     free(clients);
 }
 
+static void test_a_delay_counts_as_it_passes(void **state)
+{
+    (void)state;
+    struct activity_counts counts = {0};
+    activity_counts_throttle(&counts, 1000, 5000);
+    assert_int_equal(activity_counts_at(counts, 1000).values[ACTIVITY_THROTTLE_MS], 0);
+    activity_counts_throttle(&counts, 2000, 1000); /* Of another connection, within the first. */
+    assert_int_equal(activity_counts_at(counts, 3000).values[ACTIVITY_THROTTLE_MS], 2000);
+    activity_counts_throttle(&counts, 4000, 3000);
+    assert_int_equal(activity_counts_at(counts, 9000).values[ACTIVITY_THROTTLE_MS], 6000);
+    activity_counts_throttle(&counts, 10000, 500);
+    assert_int_equal(activity_counts_at(counts, 10100).values[ACTIVITY_THROTTLE_MS], 6100);
+}
+
 struct report {
     uint8_t bytes[4096];
     uint32_t size;
@@ -161,6 +175,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_busy_clients_stay_among_a_million),
         cmocka_unit_test(test_long_ids_stay_distinct),
+        cmocka_unit_test(test_a_delay_counts_as_it_passes),
         cmocka_unit_test(test_rates_follow_each_shard_and_row),
         cmocka_unit_test(test_a_restart_gives_no_rates),
     };
