@@ -1,6 +1,7 @@
 /* quotas.c - see quotas.h. */
 #include "admin/tasks/quotas.h"
 
+#include <math.h>
 #include <stdlib.h>
 
 #include "gen/alter_client_quotas_response.h"
@@ -33,6 +34,13 @@ static int compare_entries(const void *a, const void *b)
         if (order != 0) return order;
     }
     return one->entity.count - two->entity.count;
+}
+
+bool quotas_parse_value(const char *text, double *out)
+{
+    char *end = NULL;
+    *out = strtod(text, &end);
+    return end != text && *end == '\0' && isfinite(*out);
 }
 
 bool quotas_describe(struct talk *talk,

@@ -21,6 +21,9 @@ struct quotas {
     size_t count;
 };
 
+/* False: the text is not a finite number. Nothing is reported. */
+MUST_USE bool quotas_parse_value(const char *text, double *out);
+
 /* The quotas of the entities that have all parts of `filter` and, if `exact`, no others. */
 MUST_USE bool quotas_describe(struct talk *talk,
                               const struct quotas_entity *filter,

@@ -1,7 +1,5 @@
 /* quota.c - `dohle quota set`, `list` and `delete`. */
-#include <math.h>
-#include <stdlib.h>
-
+#include "admin/resources/names.h"
 #include "admin/resources/quota_text.h"
 #include "cli/client/talk_open.h"
 #include "text/json_writer.h"
@@ -81,6 +79,8 @@ static int alter(struct talk *talk, void *context)
 {
     struct quota_options *options = context;
     struct cli *cli = talk->cli;
+    if (options->count > 0 && !options->changes->remove)
+        (void)names_warn_about_entity(talk, &options->entity);
     if ((options->count == 0 && !remove_all(talk, options)) ||
         !quotas_alter(talk, options->entity, options->changes, options->count))
         return CLI_FAILED;
@@ -105,9 +105,8 @@ static int run_set(struct cli *cli)
     if (read_entity(cli, true, &options.entity) != CLI_OK) return CLI_USAGE;
     for (int i = 0; i < cli->word_count; i++) {
         const char *word = cli->words[i], *equals = strchr(word, '=');
-        char *end = NULL;
-        double value = equals == NULL ? 0 : strtod(equals + 1, &end);
-        if (equals == NULL || end == equals + 1 || *end != '\0' || !isfinite(value))
+        double value;
+        if (equals == NULL || !quotas_parse_value(equals + 1, &value))
             return cli_fail(cli, CLI_USAGE,
                             "expected NAME=NUMBER, such as producer_byte_rate=1048576, not \"%s\"",
                             word);

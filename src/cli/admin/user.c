@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include <unistd.h>
 
+#include "admin/resources/names.h"
 #include "admin/resources/users.h"
 #include "cli/admin/acl.h"
 #include "cli/client/talk_open.h"
@@ -71,6 +72,7 @@ static int set_user(struct talk *talk, struct view user, int32_t iterations)
     const char *problem = users_password_problem(password);
     if (problem != NULL)
         return cli_fail(cli, CLI_FAILED, "%s, on standard input or in --password-file", problem);
+    (void)names_warn_about_user(talk, user);
     users_warn_about_password(talk, password);
     for (size_t i = 0; i < ARRAY_SIZE(mechanisms); i++) {
         if (!is_selected(cli, mechanisms[i])) continue;
