@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "text/shell.h"
+#include "text/view_text.h"
 
 struct text {
     char bytes[4608];
@@ -35,6 +36,12 @@ void findings_about(struct repair_run *run, struct view topic, int32_t partition
 {
     run->next.topic = topic;
     run->next.partition = partition;
+}
+
+void findings_about_node(struct repair_run *run, int32_t node)
+{
+    run->next.has_node = node >= 0;
+    run->next.node = node;
 }
 
 void findings_name(struct repair_run *run, enum problem problem)
@@ -114,19 +121,6 @@ static struct text command_of(const struct repair_run *run, const char *pattern)
     return text;
 }
 
-static void put_repair(struct repair_run *run, enum problem problem, const char *command)
-{
-    if (run->layout != FINDINGS_SEPARATE)
-        findings_fact(run, "Records at risk: %s", problem_defs[problem].risk);
-    run->sink->choice(run, problem_defs[problem].repair, command);
-}
-
-void findings_repair(struct repair_run *run, enum problem problem)
-{
-    if (problem < PROBLEM_COUNT)
-        put_repair(run, problem, command_of(run, problem_defs[problem].command).bytes);
-}
-
 /* Whether a shell and the option parser take it as it is. */
 static bool is_plain_word(struct view word)
 {
@@ -137,27 +131,52 @@ static bool is_plain_word(struct view word)
     return word.size > 0;
 }
 
-void findings_repair_partition(struct repair_run *run,
-                               enum problem problem,
-                               struct view topic,
-                               int32_t partition)
+static struct text fill_in(const char *pattern, struct findings_place place)
 {
-    const char *command = problem == PROBLEM_COUNT ? "" : problem_defs[problem].command;
-    const char *at = strstr(command, "TOPIC");
-    struct text filled;
-    char rest[200];
-    if (at == NULL || !is_plain_word(topic)) {
-        findings_repair(run, problem);
-        return;
+    struct text text = {""};
+    for (size_t used = 0; *pattern != '\0'; used += strlen(text.bytes + used)) {
+        size_t size = MAX(strspn(pattern, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_"), (size_t)1);
+        struct view word = view_of(pattern, (uint32_t)size);
+        int32_t number = view_is(word, "ID") ? place.node : -1;
+        if (view_is(word, "PARTITION") && is_plain_word(place.topic)) number = place.partition;
+        if (view_is(word, "TOPIC") && is_plain_word(place.topic)) word = place.topic;
+        if (number >= 0)
+            (void)snprintf(text.bytes + used, sizeof(text.bytes) - used, "%d", number);
+        else
+            (void)snprintf(text.bytes + used, sizeof(text.bytes) - used, "%.*s", VIEW_ARG(word));
+        pattern += size;
     }
-    const char *after = at + strlen("TOPIC"), *index = strstr(after, "PARTITION");
-    if (index != NULL)
-        (void)snprintf(rest, sizeof(rest), "%.*s%d%s", (int)(index - after), after, partition,
-                       index + strlen("PARTITION"));
-    (void)snprintf(filled.bytes, sizeof(filled.bytes), "%.*s%.*s%s%s", (int)(at - command), command,
-                   (int)topic.size, (const char *)topic.data, index != NULL ? rest : after,
-                   run->where);
-    put_repair(run, problem, filled.bytes);
+    return text;
+}
+
+void findings_repair_at(struct repair_run *run, enum problem problem, struct findings_place place)
+{
+    if (problem >= PROBLEM_COUNT) return;
+    const char *pattern = problem_defs[problem].command;
+    struct text command = fill_in(pattern, place);
+    size_t used = strlen(command.bytes);
+    /* A topic's name may be any word that command_of() looks for. */
+    if (strstr(pattern, "TOPIC") != NULL && is_plain_word(place.topic))
+        (void)snprintf(command.bytes + used, sizeof(command.bytes) - used, "%s", run->where);
+    else
+        command = command_of(run, command.bytes);
+    if (run->layout != FINDINGS_SEPARATE)
+        findings_fact(run, "Records at risk: %s", problem_defs[problem].risk);
+    run->sink->choice(run, fill_in(problem_defs[problem].repair, place).bytes, command.bytes);
+}
+
+void findings_repair(struct repair_run *run, enum problem problem)
+{
+    findings_repair_at(run, problem, (struct findings_place){VIEW_EMPTY, -1, -1});
+}
+
+void findings_silent_broker(struct repair_run *run, int32_t id, const char *reason)
+{
+    findings_name(run, PROBLEM_BROKER_DOWN);
+    findings_about_node(run, id);
+    findings_problem(run, "Broker %d does not respond: %s", id, reason);
+    if (run->layout == FINDINGS_SEPARATE)
+        findings_repair_at(run, PROBLEM_BROKER_DOWN, (struct findings_place){VIEW_EMPTY, -1, id});
 }
 
 #define VALUE_BYTES 4096u /* The longest path. */

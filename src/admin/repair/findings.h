@@ -16,6 +16,8 @@ struct finding {
     struct view name;  /* Empty: it has none. */
     struct view topic; /* Empty: it is not about one partition. */
     int32_t partition;
+    bool has_node; /* It is about one node, and not about one of its partitions. */
+    int32_t node;
     const char *text;
     const char *format; /* Of the text; static. Similar findings have the same. */
 };
@@ -75,6 +77,9 @@ struct repair_run {
 /* The next finding is about this partition. */
 void findings_about(struct repair_run *run, struct view topic, int32_t partition);
 
+/* The next finding is about this node, unless the id is -1. */
+void findings_about_node(struct repair_run *run, int32_t node);
+
 /* Begin a finding. A problem makes a listing fail, and a note does not. */
 PRINTF(2, 3) void findings_problem(struct repair_run *run, const char *format, ...);
 PRINTF(2, 3) void findings_note(struct repair_run *run, const char *format, ...);
@@ -89,17 +94,23 @@ void findings_begin_named(struct repair_run *run, struct view name, enum problem
 /* After the facts: add the records at risk and the repair from the problem's row, if it has one. */
 void findings_repair(struct repair_run *run, enum problem problem);
 
-/* The same for a problem of one partition, whose name then stands in the command. */
-void findings_repair_partition(struct repair_run *run,
-                               enum problem problem,
-                               struct view topic,
-                               int32_t partition);
+/* What stands for TOPIC, PARTITION and ID in a repair. Empty or -1: unknown. */
+struct findings_place {
+    struct view topic;
+    int32_t partition, node;
+};
+
+/* The same for a problem whose place is known. */
+void findings_repair_at(struct repair_run *run, enum problem problem, struct findings_place place);
 
 /* Add a fact to it, and then its choices. `arguments` follow "dohle"; NULL: the choice
  * needs no such command. */
 PRINTF(2, 3) void findings_fact(struct repair_run *run, const char *format, ...);
 PRINTF(3, 4)
 void findings_choice(struct repair_run *run, const char *arguments, const char *format, ...);
+
+/* A whole finding of PROBLEM_BROKER_DOWN. */
+void findings_silent_broker(struct repair_run *run, int32_t id, const char *reason);
 
 /* A choice has been carried out. */
 PRINTF(2, 3) void findings_done(struct repair_run *run, const char *format, ...);

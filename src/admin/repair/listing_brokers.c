@@ -96,14 +96,6 @@ static void visit_set_aside(void *context, const struct survey_set_aside *report
     if (repair_selects(walk->run, &entry)) walk->each(walk->context, walk->broker, &entry);
 }
 
-static void list_silent_broker(struct repair_run *run, struct talk *talk, int32_t id)
-{
-    findings_name(run, PROBLEM_BROKER_DOWN);
-    findings_problem(run, "Broker %d does not respond: %s", id,
-                     talk_broker_problem(talk, id) ?: "the request failed");
-    if (run->layout == FINDINGS_SEPARATE) findings_repair(run, PROBLEM_BROKER_DOWN);
-}
-
 void repair_each_set_aside(struct repair_run *run,
                            const struct survey *survey,
                            repair_set_aside_visitor *each,
@@ -121,7 +113,9 @@ void repair_each_set_aside(struct repair_run *run,
                 "Broker %d is Apache Kafka, so its damaged logs and set-aside records are not covered.",
                 broker->id);
         else
-            list_silent_broker(run, survey->talk, broker->id);
+            findings_silent_broker(run, broker->id,
+                                   talk_broker_problem(survey->talk, broker->id)
+                                       ?: "the request failed");
     }
 }
 

@@ -55,9 +55,7 @@ static bool ask_brokers(struct repair_run *run,
         }
         const struct describe_log_dirs_response *response = calls[i].response;
         if (response == NULL) {
-            findings_name(run, PROBLEM_BROKER_DOWN);
-            findings_problem(run, "Broker %d does not respond: %s", id, calls[i].problem);
-            if (run->layout == FINDINGS_SEPARATE) findings_repair(run, PROBLEM_BROKER_DOWN);
+            findings_silent_broker(run, id, calls[i].problem);
             coverage_add_down_broker(&run->coverage, id);
             continue;
         }
@@ -96,9 +94,11 @@ static void list_name(struct repair_run *run, const struct cluster_problem *firs
     enum problem_severity severity = SEVERITY_NOTE;
     int count = 0;
     bool one_partition = first->report.partition >= 0;
+    bool one_node = true;
     for (const struct cluster_problem *at = first; at != NULL; at = at->next) {
         if (!has_name(run, at, name)) continue;
         severity = MAX(severity, at->report.severity);
+        one_node &= at->node == first->node;
         one_partition &= at->report.partition == first->report.partition &&
                          view_equal(at->report.topic, first->report.topic);
     }
@@ -110,11 +110,10 @@ static void list_name(struct repair_run *run, const struct cluster_problem *firs
                 findings_fact(run, "%s", cluster_problems_describe(at).bytes);
     if (count > FACTS_MAX && run->layout == FINDINGS_BRIEF)
         findings_fact(run, "and %d more", count - FACTS_MAX);
-    if (one_partition)
-        findings_repair_partition(run, problem_find(name), first->report.topic,
-                                  first->report.partition);
-    else
-        findings_repair(run, problem_find(name));
+    findings_repair_at(run, problem_find(name),
+                       (struct findings_place){one_partition ? first->report.topic : VIEW_EMPTY,
+                                               first->report.partition,
+                                               one_node ? first->node : -1});
 }
 
 static bool is_first_of_its_name(const struct repair_run *run,
@@ -132,9 +131,11 @@ static void list_report(struct repair_run *run, const struct cluster_problem *pr
     const struct problem_report *report = &problem->report;
     run->next.name = report->name;
     findings_about(run, report->topic, report->partition);
+    if (report->topic.size == 0) findings_about_node(run, problem->node);
     (report->severity == SEVERITY_ERROR ? findings_problem : findings_note)(
         run, "%s", cluster_problems_describe(problem).bytes);
-    findings_repair_partition(run, problem_find(report->name), report->topic, report->partition);
+    findings_repair_at(run, problem_find(report->name),
+                       (struct findings_place){report->topic, report->partition, problem->node});
 }
 
 static void list_separately(struct repair_run *run, const struct cluster_problems *list)

@@ -23,6 +23,7 @@ struct entry {
     struct list link;
     struct view topic;
     int32_t partition;
+    int32_t node;     /* -1: it is not about one node. */
     struct view text; /* Empty: it is only counted. */
     struct list lines;
 };
@@ -118,6 +119,7 @@ static void take_finding(struct repair_run *run, const struct finding *finding)
         finding->topic.size > 0 ? talk_find_topic(summary->talk, finding->topic) : NULL;
     if (topic != NULL) entry->topic = topic->name;
     entry->partition = finding->partition;
+    entry->node = finding->has_node ? finding->node : -1;
     list_init(&entry->lines);
     list_init(&entry->link);
     list_append(&total->entries[finding->kind], &entry->link);
@@ -185,6 +187,12 @@ static void put_total(struct json_writer *out, const struct total *total)
         list_foreach (link, &total->entries[kind]) {
             const struct entry *entry = container_of(link, struct entry, link);
             if (entry->text.size > 0) put_example(out, entry);
+        }
+    JSON_PUT(out, JSON_END, JSON_ARRAY("nodes"));
+    for (int kind = FINDING_PROBLEM; kind >= FINDING_NOTE; kind--)
+        list_foreach (link, &total->entries[kind]) {
+            const struct entry *entry = container_of(link, struct entry, link);
+            if (entry->node >= 0) JSON_PUT(out, JSON_INT(NULL, entry->node));
         }
     JSON_PUT(out, JSON_END, JSON_ARRAY("affected"));
     for (int kind = FINDING_PROBLEM; kind >= FINDING_NOTE; kind--)
@@ -267,7 +275,8 @@ static void put_mirror(struct summary *summary,
     if (!may_name(summary, topic->name)) return;
     JSON_PUT(out, JSON_OBJECT(NULL), JSON_STRING("topic", topic->name),
              JSON_TEXT("state", readiness_state_name(topic->condition)), JSON_BOOL("ready", ready),
-             JSON_BOOL("hasCopy", topic->has_copy), JSON_OBJECT("ageMs"));
+             JSON_BOOL("hasCopy", topic->has_copy),
+             JSON_TEXT("process", readiness_process(all, topic)), JSON_OBJECT("ageMs"));
     for (enum readiness_part part = 0; part < READINESS_PARTS; part++)
         if (topic->copied_ms[part] != MIRROR_LEFT_OUT)
             JSON_PUT(out, JSON_INT_OR_NULL(readiness_part_name(part),

@@ -250,6 +250,17 @@ static void report_quorum_problem(struct health *health,
                                    problem_report_of(problem, memcpy(copy, text, strlen(text))));
 }
 
+static void report_controller_problem(struct health *health,
+                                      const struct quorum_samples *quorum,
+                                      enum problem problem,
+                                      int32_t id,
+                                      const char *text)
+{
+    const struct cluster_problem *before = quorum->list != NULL ? quorum->list->last : NULL;
+    report_quorum_problem(health, quorum, problem, text);
+    if (quorum->list != NULL && quorum->list->last != before) quorum->list->last->node = id;
+}
+
 /* A broker has reported its own disks. A disk that only recovers is no problem for a repair. */
 static bool is_for_repair(const struct cluster_problems *list, int32_t node, const char *line)
 {
@@ -319,7 +330,7 @@ static void report_absent_voter(struct health *health,
                 id, id);
     (void)snprintf(text, sizeof(text), "controller %d is not in sync with the quorum leader%s", id,
                    advice);
-    report_quorum_problem(health, quorum, PROBLEM_VOTER_OUT_OF_SYNC, text);
+    report_controller_problem(health, quorum, PROBLEM_VOTER_OUT_OF_SYNC, id, text);
 }
 
 /* A spare controller, whose vote would not let the quorum tolerate more failures, is only a note.
@@ -340,7 +351,7 @@ static void report_observers(struct health *health, const struct quorum_samples 
             id, id);
         cluster_health_name(health, PROBLEM_CONTROLLER_NOT_VOTER);
         if (quorum->list != NULL || (controllers - 1) / 2 > (voters - 1) / 2)
-            report_quorum_problem(health, quorum, PROBLEM_CONTROLLER_NOT_VOTER, text);
+            report_controller_problem(health, quorum, PROBLEM_CONTROLLER_NOT_VOTER, id, text);
         else
             add_note(health, text);
     }

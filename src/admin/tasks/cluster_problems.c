@@ -10,7 +10,7 @@ bool cluster_problems_add(struct talk *talk,
 {
     struct cluster_problem *problem = talk_get(talk, sizeof(*problem));
     if (problem == NULL) return false;
-    *problem = (struct cluster_problem){.broker = broker, .report = report};
+    *problem = (struct cluster_problem){.broker = broker, .node = broker, .report = report};
     *(list->last == NULL ? &list->first : &list->last->next) = problem;
     list->last = problem;
     return true;

@@ -11,6 +11,7 @@
 struct cluster_problem {
     struct cluster_problem *next;
     int32_t broker; /* That reports it; -1: it concerns the cluster. */
+    int32_t node;   /* That its repair is for: `broker`, unless the caller changes it. */
     struct problem_report report;
 };
 

@@ -12,6 +12,7 @@
 #define TOPIC_RESOURCE 2
 #define CLOCK_SKEW_MS  60000 /* A time that is further in the future is unknown. */
 #define COORDINATOR_MS 5000
+#define SILENCE_MS     15000 /* Unless three intervals are longer. */
 
 const char *readiness_part_name(enum readiness_part part)
 {
@@ -134,6 +135,7 @@ struct readiness_topic readiness_of_copy(const struct talk *talk, const struct r
                                     .has_copy = true,
                                     .mirror_id = copy->state.mirror_id,
                                     .interval_ms = report->interval_ms,
+                                    .reported_ms = report->surveyed_ms,
                                     .differences = copy->state.differences,
                                     .choice = report->choice};
     int64_t records_ms = copy->synced_ms;
@@ -218,6 +220,15 @@ int64_t readiness_lag_ms(const struct readiness *readiness, int64_t copied_ms)
 {
     if (copied_ms <= 0 || copied_ms > readiness->wall_ms + CLOCK_SKEW_MS) return -1;
     return MAX(readiness->wall_ms - copied_ms, 0);
+}
+
+const char *readiness_process(const struct readiness *readiness,
+                              const struct readiness_topic *topic)
+{
+    int64_t age_ms = readiness_lag_ms(readiness, topic->reported_ms);
+    if (age_ms < 0) return NULL;
+    if (topic->interval_ms == 0) return "ran-once";
+    return age_ms / 3 > MAX(SILENCE_MS / 3, topic->interval_ms) ? "silent" : "running";
 }
 
 static bool is_late(const struct readiness *readiness,

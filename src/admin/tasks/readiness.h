@@ -18,6 +18,7 @@ struct readiness_topic {
     /* The standby has all that the source had then; wall clock. 0: unknown. Or MIRROR_LEFT_OUT. */
     int64_t copied_ms[READINESS_PARTS];
     int64_t mirror_id, interval_ms;
+    int64_t reported_ms;  /* The time of its mirror's last report; wall clock. 0: there is none. */
     uint32_t differences; /* As in mirror_topic_state. */
     enum mirror_choice choice;
 };
@@ -100,6 +101,11 @@ bool readiness_needs_operator(enum mirror_condition condition);
 
 /* -1 if it is unknown or left out. */
 int64_t readiness_lag_ms(const struct readiness *readiness, int64_t copied_ms);
+
+/* What the reports show of the topic's `dohle mirror run`: "running"; "silent" if it has missed
+ * several, long before the topic is no longer ready; "ran-once"; or NULL if it has stored none. */
+const char *readiness_process(const struct readiness *readiness,
+                              const struct readiness_topic *topic);
 
 /* A static text, or NULL if nothing is wrong. */
 const char *readiness_explain(enum mirror_condition condition);
