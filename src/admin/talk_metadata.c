@@ -89,7 +89,9 @@ const topic_metadata *talk_topic(struct talk *talk, const char *name)
         if (text != NULL && other.size > 0)
             nearest_offer(&nearest, memcpy(text, other.data, other.size));
     }
-    bool secured = talk->security.tls != NULL || talk->security.login != NULL;
+    /* With `locate`, the login is the caller's. */
+    bool secured =
+        talk->security.tls != NULL || talk->security.login != NULL || talk->locate != NULL;
     talk_report(talk, TALK_ERROR, "topic \"%s\" does not exist%s", name,
                 secured ? ", or this user may not describe it" : "");
     if (strchr(name, ',') != NULL)

@@ -1,9 +1,10 @@
 // ACLs, users, and who may use a topic.
 import { check, isDenied, kafka, propagated, task } from "./api.js";
 import { onCluster } from "./permissions.js";
+import { update } from "./problems.js";
 import { removeUserDialog } from "./remove_user.js";
-import { button, card, choice, confirmation, deleteButton, dialog, field, form, h, heading, notice, pill, previewDialog, refresh, section, table, tiles,
-  unless } from "./ui.js";
+import { button, card, choice, confirmation, dialog, field, form, h, heading, notice, pill, pollTable, previewDialog, refresh,
+  saveUnlessWarned, section, table, tableView, tiles, unless, warnings } from "./ui.js";
 /** @import {Message} from "./api.js" */
 /** @import {Refusal} from "./permissions.js" */
 /** @import {Child, Page} from "./ui.js" */
@@ -22,8 +23,6 @@ const TONES = { allowed: "good", denied: "bad" };
 
 /** In quotes if a space at the start or end of a name would not show. @param {string} name */
 const visibleName = (name) => (/(^|:)[\s\u200b]|[\s\u200b]$/.test(name) ? h("span", "", `"${name}" `, pill("has a space", "warn")) : name);
-/** The lines of a task's `errors`. @param {string} text */
-const warnings = (text) => text.split("\n").filter(Boolean).map((line) => notice(`Warning: ${line}.`, "warn"));
 
 /** @param {Message} acl */
 const filterOf = (acl) => ({ resourceTypeFilter: acl.resourceType, resourceNameFilter: acl.resourceName, patternTypeFilter: acl.patternType,
@@ -81,44 +80,55 @@ function grantDialog(topic = "") {
 }
 
 /** @param {Message} acl */
-const deleteAcl = (acl) => deleteButton("ACL",
-  `${PERMISSIONS[acl.permissionType]} ${OPERATIONS[acl.operation]} for ${acl.principal} on ${RESOURCES[acl.resourceType]} ${acl.resourceName}.`, "delete", async () => {
+async function deleteDialog(acl) {
+  const { principal, host, resourceName: name } = acl;
+  const [permission, operation, type, pattern] = [PERMISSIONS[acl.permissionType], OPERATIONS[acl.operation], RESOURCES[acl.resourceType], PATTERNS[acl.patternType]];
+  const checks = h("div", { ariaBusy: "true" });
+  dialog("Delete ACL", h("p", "", `${permission} ${operation} for "${principal}" on ${pattern === "Prefixed" ? `every ${type} that begins with` : type} "${name}", `
+    + `from ${host === "*" ? "any host" : host}.`), checks);
+  const errors = await task("acl-loss", { principal, host, permission, acl: { operation, type, name, pattern } })
+    .then((checked) => checked.errors, (error) => `the effects could not be checked: ${error.message}`);
+  checks.replaceWith(...warnings(errors), confirmation("delete", "Delete", async () => {
     check((await kafka("DeleteAcls", { filters: [filterOf(acl)] })).filterResults[0]).matchingAcls.forEach(check);
     await propagated(async () => (await findAcls(acl)).length === 0);
     refresh();
-  });
+  }));
+}
 
-/** @param {Message[]} rows @param {string} refused @param {string} emptyText @param {Page} [page] */
-const aclTable = (rows, refused, emptyText, page) => table(rows, [
+/** @param {string} refused @param {string} emptyText @param {Page} [page] */
+const aclTable = (refused, emptyText, page) => tableView(/** @type {Message[]} */ ([]), [
   ["Principal", (a) => a.principal, (a) => visibleName(a.principal)],
   ["Permission", (a) => PERMISSIONS[a.permissionType], (a) => (PERMISSIONS[a.permissionType] === "Allow" ? pill("Allow", "good") : pill("Deny", "bad"))],
   ["Operation", (a) => OPERATIONS[a.operation]], ["Resource type", (a) => RESOURCES[a.resourceType]], ["Name", (a) => a.resourceName, (a) => visibleName(a.resourceName)],
-  ["Pattern", (a) => PATTERNS[a.patternType]], ["Host", (a) => a.host], ["", () => NaN, (a) => unless(refused, deleteAcl(a))],
+  ["Pattern", (a) => PATTERNS[a.patternType]], ["Host", (a) => a.host], ["", () => NaN, (a) => unless(refused, button("Delete ACL", () => deleteDialog(a), "danger"))],
 ], emptyText, page);
 
 /** @param {Page} page */
 export async function acls(page) {
   const refused = await onCluster("Alter");
   heading(page, "ACLs", unless(refused, button("Grant access", () => grantDialog(), "primary")), unless(refused, button("Add ACL", addDialog)));
-  return section(page, "", async () => aclTable(await findAcls(ANY_ACL), refused, "There are no ACLs yet.", page));
+  return pollTable(page.root.appendChild(card("")), aclTable(refused, "There are no ACLs yet.", page), () => findAcls(ANY_ACL));
 }
 
 /** @param {Page} page @param {string} topic @param {Refusal} own The user's permissions on the topic. */
 export async function topicAccess(page, topic, own) {
   page.root.append(tiles({ "You may read": own("Read") ? "No" : "Yes", "You may write": own("Write") ? "No" : "Yes" }));
-  const [refused, found] = await Promise.all([onCluster("Alter"), task("topic-access", { topic }).catch((error) => (isDenied(error) ? null : Promise.reject(error)))]);
-  if (!found) return page.root.append(notice("Not authorized. To see who else may use this topic, you need the Describe permission on the cluster.", "warn"));
-  /** @type {{access: Message[], notes: string[], enforced: boolean}} */
-  const { access, notes, enforced } = found.result;
-  page.root.append(card("Who may read and write",
-    enforced ? h("div", "toolbar", unless(refused, button("Grant access", () => grantDialog(topic), "primary")), h("span", "muted", refused)) : "",
-    ...notes.map((note) => notice(note, "warn")), table(access, [
-      ["Principal", (row) => row.principal, (row) => visibleName(row.principal)], ["Host", (row) => row.host],
-      ["Read", (row) => row.read, (row) => pill(row.read, TONES[row.read])], ["Write", (row) => row.write, (row) => pill(row.write, TONES[row.write])],
-      ["Note", (row) => row.note],
-    ], "", page)));
+  const [refused, grant, remarks] = [await onCluster("Alter"), h("div", { className: "toolbar", hidden: true }), h("div")];
+  grant.append(unless(refused, button("Grant access", () => grantDialog(topic), "primary")), h("span", "muted", refused));
+  await pollTable(page.root.appendChild(card("Who may read and write", grant, remarks)), tableView(/** @type {Message[]} */ ([]), [
+    ["Principal", (row) => row.principal, (row) => visibleName(row.principal)], ["Host", (row) => row.host],
+    ["Read", (row) => row.read, (row) => pill(row.read, TONES[row.read])], ["Write", (row) => row.write, (row) => pill(row.write, TONES[row.write])],
+    ["Note", (row) => row.note],
+  ], "", page), async () => {
+    /** @type {{access: Message[], notes: string[], enforced: boolean}} */
+    const { access, notes, enforced } = (await task("topic-access", { topic }).catch((error) => Promise.reject(isDenied(error)
+      ? new Error("Not authorized. To see who else may use this topic, you need the Describe permission on the cluster.") : error))).result;
+    grant.hidden = !enforced;
+    update(remarks, ...notes.map((note) => notice(note, "warn")));
+    return access;
+  });
   const like = { ...ANY_ACL, resourceType: RESOURCES.indexOf("Topic"), resourceName: topic, patternType: PATTERNS.indexOf("Match") };
-  if (enforced) await section(page, "ACLs", async () => aclTable(await findAcls(like), refused, "No ACL covers this topic."));
+  if (!grant.hidden) await pollTable(page.root.appendChild(card("ACLs")), aclTable(refused, "No ACL covers this topic."), () => findAcls(like));
 }
 
 /** @returns {Promise<Message[]>} */
@@ -142,7 +152,7 @@ function passwordDialog(user) {
       refresh();
     };
     const { errors } = await task("set-password", { user: name, password });
-    return errors ? dialog("Check the password", ...warnings(errors), confirmation("", "Save anyway", save)) : save();
+    return saveUnlessWarned("Check the name and the password", errors, save);
   }));
 }
 
@@ -161,9 +171,9 @@ export async function users(page) {
   heading(page, "Users", unless(refused, button("Add user", () => passwordDialog(), "primary")),
     unless(refused, button("Remove by name", () => removeUserDialog())));
   await section(page, "Your login", ownLogin);
-  await section(page, "SCRAM users", async () => table(await listUsers(), [
+  await pollTable(page.root.appendChild(card("SCRAM users")), tableView(/** @type {Message[]} */ ([]), [
     ["User", (u) => u.user, (u) => visibleName(u.user)], ["Mechanisms", (u) => u.mechanisms.join(", ")],
     ["", () => NaN, (u) => unless(refused, button("Set password", () => passwordDialog(u.user)))],
     ["", () => NaN, (u) => unless(refused, button("Remove user", () => removeUserDialog(u.user), "danger"))],
-  ], "There are no SCRAM users. Users of PLAIN, certificates and single sign-on are not listed here.", page));
+  ], "There are no SCRAM users. Users of PLAIN, certificates and single sign-on are not listed here.", page), listUsers);
 }

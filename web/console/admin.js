@@ -1,11 +1,12 @@
 // Settings and transactions.
 import { brokerIds, check, kafka, propagated, task } from "./api.js";
 import { watchProblem } from "./problems.js";
-import { button, card, confirmation, count, dialog, field, form, gradually, h, heading, notice, pill, refresh, section,
-  table, time, unless } from "./ui.js";
+import { LIST_PAUSE_MS, button, card, confirmation, count, dialog, field, form, h, heading, notice, pill, pollParts, pollTable, refresh, table, tableView,
+  time, ungrouped, unless } from "./ui.js";
 /** @import {Message} from "./api.js" */
 /** @import {Page} from "./ui.js" */
 
+const SETTINGS_PAUSE_MS = 10000;
 const CONFIG_RESOURCES = { Topic: 2, Broker: 4, Group: 32 };
 // Indexed by the protocol's codes.
 const SOURCES = ["Unknown", "Topic", "Broker", "Cluster", "File", "Default", "Logger", "Client metrics", "Group"];
@@ -49,7 +50,7 @@ function valueField(config) {
   const words = h("p", "muted");
   const from = readable(config.name, config.value ?? "") || config.value;
   input.oninput = ({ target }) => {
-    const to = !config.isSensitive && target instanceof HTMLInputElement && readable(config.name, target.value.trim());
+    const to = !config.isSensitive && target instanceof HTMLInputElement && readable(config.name, ungrouped(target.value).trim());
     words.textContent = to ? `From ${from ?? "no value"} to ${to}` : "";
   };
   return [input, words];
@@ -67,6 +68,24 @@ function precedence(config) {
   const synonyms = config.synonyms.map((/** @type {Message} */ synonym, /** @type {number} */ i) => ({ ...synonym, rank: i + 1 }));
   return synonyms.length ? table(synonyms, [["Precedence", (s) => s.rank], ["Source", (s) => sourceName(s.source)], ["Name", (s) => s.name],
     ["Value", (s) => shown(config, s.value)]], "") : "";
+}
+
+/**
+ * Reads configs as the commands do, so that `7d` and `1GiB` become numbers. `explain` adds the commands' hints to a broker's refusal.
+ * @param {keyof typeof CONFIG_RESOURCES} kind @param {{name: string, value: string}[]} typed
+ */
+export async function readConfigs(kind, typed) {
+  const input = typed.map(({ name, value }) => ({ name, value: ungrouped(value) }));
+  /** @type {{name: string, value: string, hint: string | null}[]} */
+  const found = input.length ? (await task("read-configs", { kind, configs: input })).result : [];
+  const hints = found.filter(({ hint }) => hint).map(({ hint }) => `\nHint: ${hint}`).join("");
+  return { values: found.map(({ name, value }) => ({ name, value })), explain: (/** @type {Error} */ error) => Promise.reject(new Error(error.message + hints)) };
+}
+
+/** A secret is sent exactly as it was typed. @param {keyof typeof CONFIG_RESOURCES} kind @param {Message} config @param {string} typed @param {boolean} unset */
+async function readValue(kind, config, typed, unset) {
+  const { values, explain } = await readConfigs(kind, unset || config.isSensitive ? [] : [{ name: config.name, value: typed }]);
+  return { value: values[0]?.value ?? typed, explain };
 }
 
 /** Gets a warning if the cluster needs the topic, or if deleting the topic leaves set-aside records.
@@ -91,11 +110,12 @@ export function configs(page, kind, resourceName, refused) {
     ...valueField(config),
     kind === "Broker" ? field("As the default of all brokers", "all", { type: "checkbox", checked: sourceName(config.configSource) === "Cluster" }) : "",
     field("Remove the override instead", "unset", { type: "checkbox" }),
-  ], "Save", async ({ value, all, unset }) => {
+  ], "Save", async ({ value: typed, all, unset }) => {
+    const { value, explain } = await readValue(kind, config, typed, Boolean(unset));
     const change = { name: config.name, configOperation: unset ? 1 : 0, value: unset ? null : value };
     const resources = [{ ...resource, resourceName: all ? "" : resourceName, configs: [change] }];
     const save = async () => {
-      check((await kafka("IncrementalAlterConfigs", { resources }, broker)).responses[0]);
+      await kafka("IncrementalAlterConfigs", { resources }, broker).then(({ responses }) => check(responses[0])).catch(explain);
       await propagated(async () => JSON.stringify(await describe([config.name])) !== JSON.stringify([config]));
       refresh();
     };
@@ -110,10 +130,10 @@ export function configs(page, kind, resourceName, refused) {
       loss ? notice(`With this change, ${resourceName} can delete its records. Then ${loss}.`, "warn") : "",
       confirmation(kind === "Topic" ? resourceName : "delete", "Save", save));
   }));
-  return section(page, "Settings", async () => h("div", "", refused && h("p", "muted", refused), table(await describe(null), [
+  return pollTable(page.root.appendChild(card("Settings", refused && h("p", "muted", refused))), tableView(/** @type {Message[]} */ ([]), [
     ["Name", (c) => c.name, (c) => h("span", { title: c.documentation ?? "" }, c.name)], ["Value", (c) => shown(c, c.value), valueOf],
     ["Source", (c) => sourceName(c.configSource), sourceOf], ["", () => NaN, (c) => (c.readOnly ? "" : unless(refused, button("Edit", () => edit(c))))],
-  ], "No settings.", page)));
+  ], "No settings.", page), () => describe(null), SETTINGS_PAUSE_MS);
 }
 
 /** @param {number} coordinator @returns {Promise<Message[]>} */
@@ -131,13 +151,20 @@ async function listTransactions(coordinator) {
 export async function transactions(page) {
   heading(page, "Transactions");
   watchProblem(page, "transaction-hanging"); // No coordinator lists those.
-  /** @type {Message[][]} */
-  const lists = [];
-  const parts = (await brokerIds()).map(async (broker) => lists.push(await listTransactions(broker)));
-  await gradually(page.root, parts, () => [card("", table(lists.flat(), [
+  /** By coordinator. @type {Map<number, Message[]>} */
+  const lists = new Map();
+  const start = async () => {
+    const brokers = await brokerIds();
+    for (const known of lists.keys()) if (!brokers.includes(known)) lists.delete(known);
+    return brokers.map((broker) => listTransactions(broker).then((list) => lists.set(broker, list), (error) => {
+      lists.delete(broker);
+      throw error;
+    }));
+  };
+  await pollParts(page.root, tableView(/** @type {Message[]} */ ([]), [
     ["Transactional id", (t) => t.transactionalId], ["State", (t) => t.transactionState, (t) => pill(t.transactionState, t.topics.length ? "warn" : "")],
     ["Producer id", (t) => String(t.producerId)], ["Coordinator", (t) => String(t.coordinator)],
     ["Partitions", (t) => t.topics.map((/** @type {Message} */ entry) => `${entry.topic}: ${entry.partitions.join(", ")}`).join("; ")],
     ["Open since", (t) => t.transactionStartTimeMs, (t) => time(t.transactionStartTimeMs)], ["Timeout (ms)", (t) => t.transactionTimeoutMs ?? NaN],
-  ], "There are no transactional ids that you may describe.", page))]);
+  ], "There are no transactional ids that you may describe.", page), LIST_PAUSE_MS, start, () => [...lists.values()].flat());
 }

@@ -1,4 +1,7 @@
 // Kafka requests through the node. Messages have the JSON form that `dohle wire` prints.
+import { denial, errorText, parseResponse } from "./refusals.js";
+
+export { errorNames, isDenied } from "./refusals.js";
 
 /** @typedef {Record<string, any>} Message */
 /** @typedef {{topic: string, partitionIndex: number, leaderId: number, replicaNodes: number[], isrNodes: number[],
@@ -21,9 +24,6 @@ const VERSIONS = {
 };
 /** @typedef {keyof typeof VERSIONS} Api */
 
-/** @type {Record<number, string>} */
-export const errorNames = await (await fetch("console/protocol/errors.json")).json();
-
 /** The key of the session token in localStorage. Several clusters can share a host, each under its own path. */
 export const SESSION = `authorization${new URL(".", location.href).pathname.slice(0, -1)}`;
 
@@ -38,47 +38,40 @@ function mayRepeat({ status, headers }, name, input) {
   return fromProxy && !input.execute && !input.change && (name !== "kafka" || /^(Metadata|List|Find)|Describe/.test(input.api));
 }
 
+/** A late response must not end a newer login. @param {string} authorization */
+function endSession(authorization) {
+  if ((localStorage.getItem(SESSION) ?? "") !== authorization) return;
+  localStorage.removeItem(SESSION);
+  dispatchEvent(new Event("refresh"));
+}
+
 /** @param {string} name @param {Message} input @returns {Promise<Message>} */
 export async function call(name, input = {}) {
   const authorization = localStorage.getItem(SESSION) ?? "";
   for (let attempt = 1; ; attempt++) {
     const response = await fetch(`console/api/${name}`, { method: "POST", headers: { authorization }, body: JSON.stringify(input) })
       .catch(() => Promise.reject(new Error("The node is not reachable.")));
-    if (response.ok) return response.json();
+    if (response.ok) return parseResponse(await response.text(), input.api ?? input.name ?? name);
     const repeat = attempt < 20 && mayRepeat(response, name, input);
-    const ended = response.status === 401 ? name !== "login" : response.status === 421 && name === "status" && !repeat;
-    if (ended) {
-      localStorage.removeItem(SESSION);
-      dispatchEvent(new Event("refresh"));
-    }
+    if (response.status === 401 ? name !== "login" : response.status === 421 && name === "status" && !repeat) endSession(authorization);
     if (!repeat) throw new Error((await response.text()).trim());
     await sleep(25 * attempt);
   }
 }
 
-/** The message for a text that names an authorization error. @param {string} text */
-function denial(text) {
-  const found = /\b([A-Z_]+)_AUTHORIZATION_FAILED\b/.exec(text);
-  return found && `Not authorized: you lack a permission on the ${found[1].toLowerCase()} (${found[0]}).`;
-}
-
 /** Runs the code of a command on the node. `errors` has what the command would print to standard error. @param {string} name @param {Message} input */
 export async function task(name, input = {}) {
   /** @param {string} text */
-  const plain = (text) => denial(text) ?? text.replaceAll(/^(dohle console|warning): /gm, "").trim();
+  const plain = (text) => denial(text, name) ?? text.replaceAll(/^(dohle console|warning): /gm, "").replaceAll(/^hint: /gm, "Hint: ").trim();
   const { result, errors } = await call("task", { name, ...input }).catch((error) => Promise.reject(new Error(plain(error.message))));
   return { result, errors: plain(errors) };
 }
 
 /** Throws if the entry has an error code. @template {Message} T @param {T} entry @returns {T} */
 export function check(entry) {
-  if (!entry.errorCode) return entry;
-  const name = errorNames[entry.errorCode];
-  throw new Error(denial(name) ?? (entry.errorMessage ? `${entry.errorMessage} (${name})` : `The broker returned ${name}.`));
+  if (entry.errorCode) throw new Error(errorText(entry));
+  return entry;
 }
-
-/** @param {unknown} error */
-export const isDenied = (error) => error instanceof Error && error.message.startsWith("Not authorized");
 
 /** @param {Api} api @param {Message} request @returns {Promise<Message>} */
 export async function kafka(api, request = {}, broker = ANY_BROKER, version = VERSIONS[api]) {
@@ -99,14 +92,14 @@ export function groupBy(items, keyOf) {
 /** An unknown figure is NaN, and so is any sum that includes one. @param {number[]} numbers */
 export const sum = (numbers) => numbers.reduce((a, b) => a + b, 0);
 
-/** Shows a warning on the page. @param {string} message */
+/** Shows a warning on the page, until a poll() no longer repeats it. @param {string} message */
 export const incomplete = (message) => dispatchEvent(new ErrorEvent("incomplete", { message }));
 
 /** Joins the lists of several brokers. A failure becomes a warning on the page. @template T @param {Promise<T[]>[]} lists */
-export async function gather(lists) {
+export async function gather(lists, warn = incomplete) {
   return (await Promise.allSettled(lists)).flatMap((result) => {
     if (result.status === "fulfilled") return result.value;
-    incomplete(result.reason.message);
+    warn(result.reason.message);
     return [];
   });
 }
@@ -137,7 +130,7 @@ export const flatten = (topics) => topics.flatMap((topic) =>
   topic.partitions.map((/** @type {Message} */ p) => Object.assign(p, { topic: topic.name ?? topic.topicName })));
 
 /** @param {Partition[]} partitions @param {number} timestamp @returns {Promise<(partition: Message) => number>} NaN if unknown. */
-export async function offsets(partitions, timestamp, isolationLevel = 0) {
+export async function offsets(partitions, timestamp, isolationLevel = 0, warn = incomplete) {
   /** A broker gets one chunk at a time, so that other clients do not queue behind all of them. @type {Map<number, Promise<Message>>} */
   const last = new Map();
   const found = await gather(byLeader(partitions).map(async ([leader, led]) => {
@@ -146,7 +139,7 @@ export async function offsets(partitions, timestamp, isolationLevel = 0) {
     const response = Promise.resolve(last.get(leader)).then(() => kafka("ListOffsets", { replicaId: -1, isolationLevel, topics }, leader));
     last.set(leader, response);
     return /** @type {Message[]} */ ((await response).topics);
-  }));
+  }), warn);
   /** @type {Map<string, number[]>} */
   const index = new Map();
   for (const topic of found) {

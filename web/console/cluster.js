@@ -6,7 +6,7 @@ import { replication } from "./figures.js";
 import { onCluster } from "./permissions.js";
 import { Check, notChecked, problemList, update } from "./problems.js";
 import { partitionColumns } from "./topics.js";
-import { Table, card, count, h, heading, link, notice, pill, poll, section, size, table, tiles, time } from "./ui.js";
+import { Table, card, count, h, heading, link, notice, pill, poll, pollTable, size, tableView, tiles, time } from "./ui.js";
 /** @import {Message, Partition} from "./api.js" */
 /** @import {Page} from "./ui.js" */
 /** @import {Problem} from "./problems.js" */
@@ -38,10 +38,16 @@ async function loadCluster() {
   return { ...cluster, partitions, nodes };
 }
 
-/** @returns {Table<Message>} */
-const brokerTable = () => new Table([
+/** Without a quorum, nobody fences a dead broker. @param {Message} node @param {Check} findings @returns {[string, string]} The state and its tone. */
+function brokerState(node, findings) {
+  if (node.isFenced) return ["Fenced", "bad"];
+  return findings.down?.has(node.brokerId) ? ["Not responding", "bad"] : ["Active", findings.down ? "good" : ""];
+}
+
+/** @param {Check} findings @returns {Table<Message>} */
+const brokerTable = (findings) => new Table([
   ["Broker", (b) => b.brokerId, (b) => link("broker", b.brokerId)],
-  ["State", (b) => String(b.isFenced), (b) => (b.isFenced ? pill("Fenced", "bad") : pill("Active", "good"))],
+  ["State", (b) => brokerState(b, findings)[0], (b) => pill(...brokerState(b, findings))],
   ["Address", (b) => `${b.host}:${b.port}`], ["Rack", (b) => b.rack ?? "–"], ["Leaders", (b) => b.leaders], ["Replicas", (b) => b.replicas],
 ], "No broker is registered.");
 
@@ -72,9 +78,9 @@ function verdict(problems, gaps, health) {
 
 /**
  * The controller is the quorum's leader; Metadata names any broker.
- * @param {Check} latest @param {HTMLElement} state @param {HTMLElement} alerts @param {HTMLElement} controller
+ * @param {Check} latest @param {HTMLElement} state @param {HTMLElement} alerts @param {HTMLElement} controller @param {() => void} redraw
  */
-function watchHealth(latest, state, alerts, controller) {
+function watchHealth(latest, state, alerts, controller, redraw) {
   const list = alerts.appendChild(h("div"));
   /** @type {Message | undefined} */
   let checked;
@@ -89,6 +95,7 @@ function watchHealth(latest, state, alerts, controller) {
   latest.watch(alerts, async () => {
     if (latest.result.denied) checked = undefined;
     show();
+    redraw();
     if (latest.result.denied || !alerts.isConnected) return;
     const quorum = await Promise.race([loadQuorum().catch(() => null), sleep(QUORUM_WAIT_MS)]);
     controller.textContent = quorum ? `Node ${quorum.leaderId}` : "–";
@@ -100,8 +107,8 @@ function watchHealth(latest, state, alerts, controller) {
 
 /** @param {Page} page */
 export async function overview(page) {
-  const [state, alerts, summary, plots, nodes] = [h("span"), h("div"), h("div"), h("div", "columns"), brokerTable()];
   const [findings, controller] = [new Check(), h("span", "", "–")];
+  const [state, alerts, summary, plots, nodes] = [h("span"), h("div"), h("div"), h("div", "columns"), brokerTable(findings)];
   /** @type {Table<Partition>} */
   const problems = new Table([["Topic", (p) => p.topic, (p) => link("topic", p.topic)], ...partitionColumns(findings)], "");
   problems.order.column = problems.columns.findIndex(([title]) => title === "State"); // The worst are on the first page.
@@ -112,22 +119,26 @@ export async function overview(page) {
   heading(page, "Overview", h("span", "toolbar", clusterId, state));
   attention.hidden = true;
   page.root.append(h("div", "", summary), alerts, plots, card("Brokers", nodes.element), attention);
-  watchHealth(findings, state, alerts, controller);
-  await poll(summary.parentElement ?? page.root, () => (watched.length > MANY_PARTITIONS ? SLOW_POLL_MS : 5000), async () => {
-    const cluster = await loadCluster();
+  /** @type {Awaited<ReturnType<typeof loadCluster>> | undefined} */
+  let cluster;
+  const redraw = () => {
+    if (!cluster) return;
     const unhealthy = cluster.partitions.filter((p) => p.state !== "In sync");
     const offline = unhealthy.filter((p) => p.state === "Offline").length;
     // The metadata still has a leader that does not respond.
     const unreachable = findings.result.problems.find(({ name }) => name === "partition-offline")?.count ?? 0;
     clusterId.textContent = `Cluster ${cluster.clusterId}`;
-    // Without a quorum, nobody fences a dead broker.
-    const down = findings.result.problems.find(({ name }) => name === "broker-down")?.count ?? 0;
-    const active = Math.max(0, cluster.nodes.length - Math.max(down, cluster.nodes.filter((b) => b.isFenced).length));
+    const active = cluster.nodes.filter((b) => brokerState(b, findings)[0] === "Active").length;
     summary.replaceChildren(tiles({ Brokers: `${active} of ${cluster.nodes.length}`, Topics: cluster.topics.length, Partitions: cluster.partitions.length,
       Controller: controller, "Under-replicated": unhealthy.length - offline, Offline: Math.max(offline, unreachable) }));
     nodes.show(cluster.nodes);
     problems.show(unhealthy);
     attention.hidden = !unhealthy.length;
+  };
+  watchHealth(findings, state, alerts, controller, redraw);
+  await poll(summary.parentElement ?? page.root, () => (watched.length > MANY_PARTITIONS ? SLOW_POLL_MS : 5000), async () => {
+    cluster = await loadCluster();
+    redraw();
     watched = cluster.topics.filter((topic) => !topic.isInternal).flatMap((topic) => topic.partitions);
   });
   const intervalMs = watched.length > MANY_PARTITIONS ? SLOW_POLL_MS : 1000;
@@ -137,7 +148,7 @@ export async function overview(page) {
   await Promise.all([
     ratePlot(plots, { title: "Records in the cluster", labels: ["Produced"], format: count, intervalMs }, async () => {
       const before = await latest;
-      latest = offsets(watched, LATEST);
+      latest = offsets(watched, LATEST, 0, before ? undefined : () => true);
       if (!before) return { counters: [0] }; // The first offsets are only a baseline, so the page is drawn without them.
       const end = await latest;
       produced += sum(watched.map((p) => Math.max(0, end(p) - before(p)) || 0));
@@ -202,7 +213,9 @@ function brokerMarks(session) {
 /** @param {Page} page */
 export async function brokers(page) {
   heading(page, "Brokers");
-  const nodes = brokerTable();
+  const findings = new Check();
+  const nodes = brokerTable(findings);
+  findings.watch(page.root.appendChild(h("div")), () => nodes.render(nodes.start), 5000);
   await poll(page.root.appendChild(card("", nodes.element)), 5000, async () => nodes.show((await loadCluster()).nodes));
   void movesCard(page); // It asks every broker, so the page does not wait for it.
   await Promise.all([quorumCard(page), timeline(page.root, "Broker", async () => {
@@ -217,20 +230,20 @@ export async function broker(page) {
   const id = page.query.get("id") ?? "";
   if (!/^\d+$/.test(id)) throw new Error("A broker id is a number.");
   heading(page, `Broker ${id}`);
-  await Promise.all([section(page, "Log directories", async () => {
+  const remarks = h("div");
+  let tone = "";
+  /** @param {Message} directory */
+  const used = (directory) => sum(flatten(directory.topics ?? []).map((p) => p.partitionSize));
+  await Promise.all([pollTable(page.root.appendChild(card("Log directories", remarks)), tableView(/** @type {Message[]} */ ([]), [
+    ["Path", (d) => d.logDir], ["State", (d) => d.state, (d) => (d.state ? pill(d.state.replace(/^is /, ""), tone) : pill("Online", "good"))],
+    ["Logs", used, (d) => size(used(d))], ["Free", (d) => d.usableBytes, (d) => size(d.usableBytes)],
+  ], "The broker reports no directories."), async () => {
     /** @type {Message[]} */
     const directories = (await kafka("DescribeLogDirs", { topics: null }, Number(id))).results;
     /** @type {{problems: string[], names: string[]}} */
     const { problems, names } = (await task("health", { broker: Number(id) })).result;
-    const tone = names.join() === "disk-slow" ? "warn" : "bad";
-    /** @param {Message} directory */
-    const stateOf = (directory) => problems.find((text) => text.includes(`"${directory.logDir}" `))?.replace(/^.*" /, "") ?? "";
-    const others = problems.filter((text) => !directories.some((directory) => text.includes(`"${directory.logDir}" `)));
-    /** @param {Message} directory */
-    const used = (directory) => sum(flatten(directory.topics ?? []).map((p) => p.partitionSize));
-    return h("div", "", ...others.map((text) => notice(text, tone)), table(directories, [
-      ["Path", (d) => d.logDir], ["State", stateOf, (d) => (stateOf(d) ? pill(stateOf(d).replace(/^is /, ""), tone) : pill("Online", "good"))],
-      ["Logs", used, (d) => size(used(d))], ["Free", (d) => d.usableBytes, (d) => size(d.usableBytes)],
-    ], "The broker reports no directories."));
-  }), onCluster("AlterConfigs").then((reason) => configs(page, "Broker", id, reason))]);
+    tone = names.join() === "disk-slow" ? "warn" : "bad";
+    update(remarks, ...problems.filter((text) => !directories.some((d) => text.includes(`"${d.logDir}" `))).map((text) => notice(text, tone)));
+    return directories.map((d) => ({ ...d, state: problems.find((text) => text.includes(`"${d.logDir}" `))?.replace(/^.*" /, "") ?? "" }));
+  }, SLOW_POLL_MS), onCluster("AlterConfigs").then((reason) => configs(page, "Broker", id, reason))]);
 }

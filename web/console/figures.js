@@ -1,5 +1,5 @@
 // Replication state and lag, which the node computes with the code of the commands, and sizes.
-import { brokerIds, flatten, gather, groupBy, kafka, sum, task } from "./api.js";
+import { brokerIds, flatten, gather, groupBy, isDenied, kafka, sum, task } from "./api.js";
 /** @import {Message, Partition, Topic} from "./api.js" */
 /** @typedef {Partition & {errorCode: number, committed: number, start: number, end: number, target: number, lag: number}} Row -1 is unknown. */
 /**
@@ -16,7 +16,9 @@ export const nameOf = (partition) => `${partition.topic}-${partition.partitionIn
 
 /** Whether the user may not list reassignments. Asking again would fill the audit log. */
 let denied = false;
-addEventListener("refresh", () => { denied = false; });
+/** The same for sizes: the refusal. @type {Error | undefined} */
+let sizesDenied;
+for (const name of ["hashchange", "refresh"]) addEventListener(name, () => { [denied, sizesDenied] = [false, undefined]; });
 
 /** Topics with the `state` of each partition. @param {string} [topic] All if omitted. @returns {Promise<{clusterId: string, topics: Topic[]}>} */
 export async function replication(topic) {
@@ -40,8 +42,11 @@ export async function sizes(topic) {
   const topics = [{ topic: topic.name, partitions: topic.partitions.map((p) => p.partitionIndex) }];
   const holders = (await brokerIds()).filter((id) => topic.partitions.some((p) => p.replicaNodes.includes(id)));
   const replicas = new Map(groupBy(await gather(holders.map(async (broker) => {
+    if (sizesDenied) throw sizesDenied;
+    const response = kafka("DescribeLogDirs", { topics, _unknownTaggedFields: [{ name: "RemoteReportRequest", data: "" }] }, broker);
+    response.catch((error) => { if (isDenied(error)) sizesDenied = error; });
     /** @type {Message[]} */
-    const directories = (await kafka("DescribeLogDirs", { topics, _unknownTaggedFields: [{ name: "RemoteReportRequest", data: "" }] }, broker)).results;
+    const directories = (await response).results;
     return directories.flatMap((directory) => flatten(directory.topics)).map((replica) => Object.assign(replica, { broker }));
   })), nameOf));
   /** @param {Partition} p */

@@ -16,6 +16,7 @@ import { button, card, choice, field, form, h, heading, notice, refresh } from "
 const routes = new Map(Object.entries({ "": overview, load, brokers, broker, topics, topic, mirrors, subjects, subject,
   groups, group, transactions, users, acls, quotas, protocol }));
 const MECHANISMS = ["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"];
+const AUTOMATIC = "Automatic";
 const html = document.documentElement;
 
 async function beginSignOn() {
@@ -46,10 +47,10 @@ function login(page, enabled, sso) {
   page.root.append(h("div", "login", card("Use your Kafka credentials", form([
     field("User", "user", { required: true, autocomplete: "username" }),
     field("Password", "password", { required: true, type: "password", autocomplete: "current-password" }),
-    choice("Mechanism", "mechanism", offered),
+    choice("Mechanism", "mechanism", offered.length > 1 ? [AUTOMATIC, ...offered] : offered),
     field("These are a delegation token's id and HMAC", "token", { type: "checkbox" }),
-  ], "Log in", async (values) => {
-    localStorage.setItem(SESSION, (await call("login", values)).authorization);
+  ], "Log in", async ({ mechanism, ...values }) => {
+    localStorage.setItem(SESSION, (await call("login", { ...values, mechanism: mechanism === AUTOMATIC ? "" : mechanism })).authorization);
     refresh();
   }))));
   page.root.querySelector("input")?.focus();
@@ -76,7 +77,10 @@ async function render() {
     item.ariaCurrent = [`#/${path}`, `#/${path}s`].includes(item.getAttribute("href") ?? "") ? "page" : null;
   }
   try {
-    const status = await call("status");
+    const status = await call("status").catch((error) => {
+      if (!localStorage.getItem(SESSION)) document.querySelector("#account")?.replaceChildren();
+      throw error;
+    });
     const page = { root, query: new URLSearchParams(query.join("?")) };
     document.querySelector("#cluster")?.replaceChildren(status.cluster ?? "");
     const onNode = status.user ? `${status.user} on node ${status.node}` : `Node ${status.node}`;
@@ -94,12 +98,11 @@ async function render() {
 
 addEventListener("hashchange", render);
 addEventListener("refresh", render);
-addEventListener("incomplete", (event) => {
-  document.querySelector("main > .warn")?.remove();
-  document.querySelector("main > header")?.after(notice(`Some figures may be missing: ${/** @type {ErrorEvent} */ (event).message}`, "warn"));
-});
+// Another tab has logged in or out, or the browser has kept this page while the user was elsewhere.
+addEventListener("storage", ({ key }) => (key === SESSION || key === null) && refresh());
+addEventListener("pageshow", ({ persisted }) => persisted && refresh());
 addEventListener("keydown", (event) => {
-  const filter = document.querySelector("input[type=search], input[name=contains]");
+  const filter = document.querySelector("input[type=search]:not([hidden]), input[name=contains]");
   if (event.key !== "/" || document.activeElement?.matches("input, textarea") || !(filter instanceof HTMLElement)) return;
   event.preventDefault();
   filter.focus();

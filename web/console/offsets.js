@@ -1,8 +1,9 @@
 // Resetting and deleting a group's offsets, and deleting records. The node plans each with the code of its command; exactly that preview is applied.
 import { lossNotice } from "./admin.js";
-import { TIMEOUT_MS, byLeader, check, errorNames, flatten, groupBy, kafka, sum, task } from "./api.js";
+import { TIMEOUT_MS, byLeader, errorNames, flatten, groupBy, kafka, sum, task } from "./api.js";
 import { nameOf } from "./figures.js";
-import { choice, confirmation, count, field, h, notice, parseInteger, parseTime, previewDialog, refresh, table, time } from "./ui.js";
+import { errorText } from "./refusals.js";
+import { choice, confirmation, count, field, h, notice, parseInteger, previewDialog, readTime, refresh, table, time } from "./ui.js";
 /** @import {Message} from "./api.js" */
 /** @import {Group, Row} from "./figures.js" */
 /** @import {Column} from "./ui.js" */
@@ -11,7 +12,6 @@ const NAMES_SHOWN = 5;
 const ACTIVE = "The group has active members; stop them first.";
 /** @type {Record<string, string>} */
 const HINTS = {
-  UNKNOWN_MEMBER_ID: ACTIVE, GROUP_SUBSCRIBED_TO_TOPIC: ACTIVE, NON_EMPTY_GROUP: ACTIVE,
   POLICY_VIOLATION: "The topic's cleanup.policy must include delete.",
   REQUEST_TIMED_OUT: "The change may still be applied.",
 };
@@ -30,13 +30,7 @@ const byTopic = (rows, entry, key = "name") => groupBy(rows, (p) => p.topic).map
 function checkAll(results) {
   const failed = results.filter((result) => result.errorCode);
   if (!failed.length) return;
-  const reasons = groupBy(failed, (result) => result.errorCode).map(([code, list]) => {
-    try {
-      return check(list[0]);
-    } catch (error) {
-      return `${names(list)}: ${/** @type {Error} */ (error).message} ${HINTS[errorNames[code]] ?? ""}`;
-    }
-  });
+  const reasons = groupBy(failed, (result) => result.errorCode).map(([code, list]) => `${names(list)}: ${errorText(list[0])} ${HINTS[errorNames[code]] ?? ""}`);
   throw new Error(`${reasons.join(" ")} ${failed.length < results.length ? "The others were changed." : ""}`.trim());
 }
 
@@ -53,7 +47,7 @@ function plan(name, topic, partitions, input) {
 /** @param {Row[]} rows */
 function checkAvailable(rows) {
   const failed = rows.filter((row) => row.errorCode);
-  if (failed.length) throw new Error(`Not available: ${names(failed)} (${errorNames[failed[0].errorCode]}). Select other partitions, or try again.`);
+  if (failed.length) throw new Error(`Not available: ${names(failed)}. Select other partitions, or try again.\n${errorText(failed[0])}`);
 }
 
 /** Shows how a time was understood. @param {number | undefined} ms */
@@ -69,8 +63,8 @@ function topicField(group) {
 }
 
 /** @param {string} to @param {string} text */
-function readNumber(to, text) {
-  if (to === "Time") return parseTime(text);
+async function readNumber(to, text) {
+  if (to === "Time") return readTime(text);
   if (to === "Shift") return parseInteger(text, "a shift such as -100", true);
   if (to === "Offset") return parseInteger(text, "an offset of 0 or more");
   if (text.trim()) throw new Error(`${to} takes no value. Choose Offset, Time or Shift, or clear the value.`);
@@ -97,7 +91,7 @@ export function resetDialog(group) {
     topicField(group), partitionsField(), choice("Reset to", "to", ["Earliest", "Latest", "Offset", "Time", "Shift"]),
     field("Offset, time or shift", "value", { placeholder: "1200, 2026-03-01 14:30 or -100" }),
   ], async ({ topic, partitions, to, value }) => {
-    const number = readNumber(to, value);
+    const number = await readNumber(to, value);
     const { result: rows, errors } = await plan("plan-reset", topic.trim(), partitions, { groupId: group.groupId, to, number });
     if (!rows.length) throw new Error("The group has no committed offsets. Enter a topic.");
     checkAvailable(rows);
@@ -127,6 +121,7 @@ export function deleteOffsetsDialog(group) {
     if (!rows.length) throw new Error("The group has no committed offsets in these partitions.");
     return [table(rows, [["Partition", nameOf], offsetColumn("Offset to delete", (p) => p.committed)], ""),
       h("p", "", "Consumers will then start where their auto.offset.reset says. This cannot be undone."),
+      group.members.length ? notice("The group has active members. The offsets of the topics that they read cannot be deleted until they stop.", "warn") : "",
       confirmation("delete", "Delete", () => deleteOffsets(group, rows).then(refresh))];
   });
 }
@@ -148,7 +143,7 @@ export function deleteRecordsDialog(topic) {
     field("Offset or time", "value", { placeholder: "1200 or 2026-03-01 14:30" }),
   ], async ({ partitions, to, value }) => {
     if (to === "All records" && value.trim()) throw new Error("All records takes no offset or time. Clear the value, or change the choice.");
-    const ms = to === "Before a time" ? parseTime(value) : undefined;
+    const ms = to === "Before a time" ? await readTime(value) : undefined;
     const offset = to === "Before an offset" ? parseInteger(value, "an offset of 0 or more") : undefined;
     const { result: rows } = await plan("plan-deletion", topic, partitions, { offset, ms });
     const beyond = rows.filter((row) => errorNames[row.errorCode] === "OFFSET_OUT_OF_RANGE");

@@ -8,9 +8,9 @@ import { card, count, h, heading, link, notice, pill, poll, tableView, tiles, ur
 /** @typedef {{text: string, facts: string[], choices: {text: string, command?: string}[]}} Finding */
 /**
  * @typedef {{name: string, severity: Severity, count: number, summary?: string, risk?: string, examples: Finding[],
- *   affected: [string, number, Severity][]}} Problem
+ *   affected: [string, number, Severity][], nodes?: number[]}} Problem
  */
-/** @typedef {{topic: string, state: string, ready: boolean, hasCopy: boolean, ageMs: Record<string, number | null>}} Mirror */
+/** @typedef {{topic: string, state: string, ready: boolean, hasCopy: boolean, process?: string | null, ageMs: Record<string, number | null>}} Mirror */
 /** @typedef {{problems: Problem[], mirrors: Mirror[] | null, notChecked?: string[], replicasChecked: boolean, denied?: boolean}} Result */
 /** @typedef {[string, string]} Label A text and its tone. */
 
@@ -20,6 +20,8 @@ const TOPICS_SHOWN = 4;
 const TONES = { error: "bad", note: "warn" };
 /** The state of a topic shows these in its own words. @type {Record<string, string>} */
 const STATES = { "partition-offline": "Offline", "partition-under-replicated": "Under-replicated", "mirror-not-ready": "Mirror: not ready" };
+/** What a mirror's reports show. @type {Record<string, Label>} */
+const PROCESSES = { running: ["Running", "good"], silent: ["Not reporting", "warn"], "ran-once": ["Ran once", ""] };
 const PARTS = { records: "Records", "group offsets": "Group offsets", ACLs: "ACLs" };
 
 /** @param {number} number @param {string} noun */
@@ -38,6 +40,8 @@ export class Check {
   marks = new Map();
   /** @type {Map<string, Mirror>} */
   mirrors = new Map();
+  /** The brokers that are fenced or do not respond. Null if they were not checked. @type {Set<number> | null} */
+  down = null;
 
   /** @param {string} [topic] */
   constructor(topic) {
@@ -46,8 +50,14 @@ export class Check {
 
   /** After a failure, the known problems remain, and nothing counts as checked. */
   async load() {
-    this.result = await task("problems", { topic: this.topic, denied: this.result.denied }).then(({ result }) => result, (error) =>
-      ({ ...this.result, mirrors: null, replicasChecked: false, notChecked: [`the present state, because the check failed: ${error.message}`] }));
+    try {
+      this.result = (await task("problems", { topic: this.topic, denied: this.result.denied })).result;
+      this.down = this.result.denied ? null : new Set(this.result.problems.find(({ name }) => name === "broker-down")?.nodes);
+    } catch (error) {
+      const reason = /** @type {Error} */ (error).message.replaceAll("\n", " ");
+      this.result = { ...this.result, mirrors: null, replicasChecked: false, notChecked: [`the present state, because the check failed: ${reason}`] };
+      this.down = null;
+    }
     // The overview and the list of topics tell this user what is never checked. Each topic's page need not repeat it.
     if (this.topic) this.result.notChecked = this.result.notChecked?.filter((gap) => !gap.endsWith("may not describe the cluster"));
     this.mirrors = new Map(this.result.mirrors?.map((mirror) => [mirror.topic, mirror]));
@@ -74,7 +84,8 @@ export class Check {
     const mirror = this.mirrors.get(topic);
     if (!mirror) return [this.result.mirrors ? "Read-only copy" : "Copy: not checked", ""];
     if (!mirror.ready) return [STATES["mirror-not-ready"], "warn"];
-    return [`Mirror: ready, ${age(mirror, "records")}`, this.result.replicasChecked ? "good" : ""];
+    if (mirror.process === "silent") return [`Mirror: not reporting, copied ${age(mirror, "records")}`, "warn"];
+    return [`Mirror: ready, ${age(mirror, "records")}`, this.result.replicasChecked && mirror.process === "running" ? "good" : ""];
   }
 
   /** Worst first. @param {Partition[]} partitions All of one topic, or one. @returns {Label[]} */
@@ -100,11 +111,15 @@ export function stateColumn(labelsOf) {
   return ["State", (row) => labelsOf(row).map(key).join(" "), (row) => h("span", "pills", ...labelsOf(row).map(show))];
 }
 
-/** Keeps the selection if nothing has changed, and otherwise what the user has unfolded. @param {HTMLElement} parent @param {Child[]} children */
+/** Keeps the selection if nothing has changed, and otherwise what the user has folded or unfolded. @param {HTMLElement} parent @param {Child[]} children */
 export function update(parent, ...children) {
-  const before = new Map([...parent.querySelectorAll("details")].map((fold) => [fold.dataset.key, fold.open]));
+  const toggled = [...parent.querySelectorAll("details")].filter((fold) => fold.open !== (fold.dataset.open === "true"));
+  const before = new Map(toggled.map((fold) => [fold.dataset.key, fold.open]));
   const next = h("div", "", ...children);
-  for (const fold of next.querySelectorAll("details")) fold.open = before.get(fold.dataset.key) ?? fold.open;
+  for (const fold of next.querySelectorAll("details")) {
+    fold.dataset.open = String(fold.open);
+    fold.open = before.get(fold.dataset.key) ?? fold.open;
+  }
   const merge = (/** @type {Node} */ old, /** @type {Node} */ now) => {
     const [olds, nows] = [[...old.childNodes], [...now.childNodes]];
     for (const extra of olds.slice(nows.length)) extra.remove();
@@ -133,7 +148,9 @@ function findingOf({ text, facts, choices }, first, risk = "") {
 }
 
 /** What a folded problem says about its place. @param {Problem} problem @param {string[]} topics */
-function extentOf({ count: total, affected, examples }, topics) {
+function extentOf({ count: total, affected, examples, nodes }, topics) {
+  const ids = [...new Set(nodes)].sort((a, b) => a - b);
+  if (ids.length && !affected.length) return ids.length > TOPICS_SHOWN ? counted(ids.length, "node") : `node${ids.length > 1 ? "s" : ""} ${ids.join(", ")}`;
   const partitions = new Set(affected.filter(([, index]) => index >= 0).map(([topic, index]) => `${topic} ${index}`)).size;
   if (total > affected.length) return total > 1 ? counted(total, "finding") : /^(node|broker|controller) \d+/i.exec(examples[0].text)?.[0] ?? "";
   return `${partitions ? `${counted(partitions, "partition")} of ` : ""}${topics.length > 1 ? counted(topics.length, "topic") : topics[0]}`;
@@ -156,10 +173,10 @@ function problemOf(problem, ofTopic, open) {
   return element;
 }
 
-/** Errors are unfolded, and so are notes if there are few problems. @param {Problem[]} problems */
+/** Errors are unfolded. So is the first note, which is the likely cause of the others, and all if there are few. @param {Problem[]} problems */
 export const problemList = (problems, ofTopic = false) => (problems.length
   ? h("section", { className: "card problems", ariaLabel: "Problems" },
-    ...problems.map((problem) => problemOf(problem, ofTopic, problem.severity === "error" || problems.length <= 2))) : "");
+    ...problems.map((problem, i) => problemOf(problem, ofTopic, problems[i - 1]?.severity !== "note" || problems.length <= 2))) : "");
 
 /** @param {string[]} gaps */
 export const notChecked = (gaps = []) => (gaps.length ? h("p", "notice unchecked", h("strong", "", "Not checked: "), `${gaps.join("; ").replace(/\.$/, "")}.`) : "");
@@ -182,11 +199,13 @@ function age(mirror, part) {
   return `${count(Math.max(1, Math.round(ms / step)))} ${unit} ago`;
 }
 
-/** @param {Mirror} mirror */
-const readiness = (mirror) => (mirror.ready ? pill("Ready", "good") : pill("Not ready", "warn"));
+/** A copy is ready for some minutes after its mirror has stopped, but no longer green. @param {Mirror} mirror */
+const readiness = (mirror) => (mirror.ready ? pill("Ready", mirror.process === "running" ? "good" : "") : pill("Not ready", "warn"));
+/** @param {Mirror} mirror @returns {Label} */
+const processOf = (mirror) => PROCESSES[mirror.process ?? ""] ?? ["Unknown", ""];
 
 /** @param {Mirror} mirror */
-export const mirrorTiles = (mirror) => tiles({ "Mirror state": mirror.state, Failover: readiness(mirror),
+export const mirrorTiles = (mirror) => tiles({ "Mirror state": mirror.state, "Mirror process": pill(...processOf(mirror)), Failover: readiness(mirror),
   ...Object.fromEntries(Object.entries(PARTS).map(([part, title]) => [`${title} copied`, age(mirror, part)])) });
 
 /** @param {Page} page */
@@ -194,7 +213,7 @@ export function mirrors(page) {
   heading(page, "Mirrors");
   /** @type {Column<Mirror>[]} */
   const columns = [["Topic", (m) => m.topic, (m) => (m.hasCopy ? link("topic", m.topic) : m.topic)], ["State", (m) => m.state],
-    ["Failover", (m) => (m.ready ? "Ready" : "Not ready"), readiness]];
+    ["Process", (m) => processOf(m)[0], (m) => pill(...processOf(m))], ["Failover", (m) => (m.ready ? "Ready" : "Not ready"), readiness]];
   for (const [part, title] of Object.entries(PARTS)) columns.push([`${title} copied`, (m) => m.ageMs[part] ?? Number.MAX_VALUE, (m) => age(m, part)]);
   const list = h("div");
   /** @type {ReturnType<typeof tableView<Mirror>> | undefined} */

@@ -1,7 +1,8 @@
 // Client quotas.
-import { check, kafka, propagated } from "./api.js";
+import { check, kafka, propagated, task } from "./api.js";
 import { onCluster } from "./permissions.js";
-import { button, choice, count, deleteButton, dialog, field, form, h, heading, refresh, section, size, table, unless } from "./ui.js";
+import { button, card, choice, count, deleteButton, dialog, field, form, h, heading, pollTable, refresh, saveUnlessWarned, size, tableView, ungrouped,
+  unless } from "./ui.js";
 /** @import {Message} from "./api.js" */
 /** @import {Column, Page} from "./ui.js" */
 /** @typedef {{entityType: string, entityName: string | null}[]} Entity A null name is the default. */
@@ -26,10 +27,10 @@ async function alter(entity, key, value) {
   refresh();
 }
 
-/** @param {string} text */
-function parseValue(text) {
-  if (!(Number(text) > 0 && Number.isFinite(Number(text)))) throw new Error("Enter a number above 0.");
-  return Number(text);
+/** @param {Entity} entity @param {string} key @param {string} typed @param {boolean} isNew The names were typed too. */
+async function set(entity, key, typed, isNew) {
+  const { result: value, errors } = await task("read-quota", { entity: isNew ? entity : [], value: ungrouped(typed).trim() });
+  return saveUnlessWarned("Check the name", errors, () => alter(entity, key, value));
 }
 
 /** @param {Entity} entity */
@@ -47,13 +48,13 @@ function addDialog() {
       return { entityType, entityName: values[entityType] || null };
     });
     if (!entity.length) throw new Error("Enter a user, a client id or an IP address, or choose a default.");
-    return alter(entity, values.key, parseValue(values.value));
+    return set(entity, values.key, values.value, true);
   }));
 }
 
 /** @param {Quota} quota @param {string} refused */
 const actions = ({ entity, key, value }, refused) => h("span", "", unless(refused, button("Edit", () =>
-  dialog(key, h("p", "muted", `For ${describe(entity)}.`), form([valueField(value)], "Save", (values) => alter(entity, key, parseValue(values.value)))))),
+  dialog(key, h("p", "muted", `For ${describe(entity)}.`), form([valueField(value)], "Save", (values) => set(entity, key, values.value, false))))),
 " ", unless(refused, deleteButton("quota", `${key} of ${describe(entity)} will be removed.`, "delete", () => alter(entity, key))));
 
 /** @param {[string, string]} type @returns {Column<Quota>} */
@@ -67,9 +68,9 @@ function entityColumn([type, label]) {
 export async function quotas(page) {
   const refused = await onCluster("AlterConfigs");
   heading(page, "Quotas", unless(refused, button("Set quota", addDialog, "primary")));
-  return section(page, "", async () => table(await findQuotas([]), [
+  return pollTable(page.root.appendChild(card("")), tableView(/** @type {Quota[]} */ ([]), [
     ...TYPES.map(entityColumn), ["Quota", (q) => q.key],
     ["Value", (q) => q.value, (q) => (q.key.endsWith("_byte_rate") ? `${count(q.value)} (${size(q.value)}/s)` : String(q.value))],
     ["", () => "", (q) => actions(q, refused)],
-  ], "There are no quotas yet.", page));
+  ], "There are no quotas yet.", page), () => findQuotas([]));
 }

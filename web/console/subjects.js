@@ -3,8 +3,8 @@ import { call, gather, incomplete, metadata } from "./api.js";
 import { diff, marked } from "./diff.js";
 import { FORMATS, indentJson } from "./fields.js";
 import { onAnyTopic, refusal } from "./permissions.js";
-import { area, button, card, choice, confirmation, count, deleteButton, empty, explainDisabled, field, form, go, h, heading, link, notice, pairs, previewDialog,
-  table, tabs, tiles, unless, url } from "./ui.js";
+import { area, button, card, choice, confirmation, count, deleteButton, empty, explainDisabled, field, form, go, h, heading, link, notice, pairs, pollTable,
+  previewDialog, table, tableView, tabs, tiles, unless, url } from "./ui.js";
 /** @import {Line} from "./diff.js" */
 /** @import {Page} from "./ui.js" */
 /** @typedef {{name: string, subject: string, version: number}} Reference */
@@ -14,6 +14,8 @@ import { area, button, card, choice, confirmation, count, deleteButton, empty, e
 const SUBJECTS_MAX = 100000;
 const DETAILED_VERSIONS = 20;
 const CONTEXT_LINES = 8;
+const PAUSE_MS = 30000;
+const INVALID = "Invalid schema: "; // The check reports a syntax error as an incompatibility.
 const NO_REGISTRY = "This node has no schema registry. Set dohle.registry.listener on a broker and open its console, or set dohle.console.schema.registry.url.";
 
 /** @param {string} what @param {string} subject @param {number} [version] */
@@ -63,8 +65,12 @@ function registerDialog(id, latest) {
     const schemaType = Object.keys(FORMATS).find((name) => FORMATS[name] === values.type)?.toUpperCase();
     const candidate = { subject: values.subject.trim(), schemaType, schema: values.schema.replaceAll("\r\n", "\n"), references: parseReferences(values.references) };
     const { result } = await call("registry", { change: "check", ...candidate });
+    const invalid = result.messages?.find((/** @type {string} */ message) => message.startsWith(INVALID));
+    if (invalid) return [notice(`This is not a valid ${values.type} schema.`), listing(marked(" ", invalid.slice(INVALID.length).split("\n")))];
     if (!result.is_compatible) return [notice(`The schema is not compatible with ${candidate.subject}.`), listing(marked(" ", (result.messages ?? []).map(reasonOf)))];
-    return [h("p", "", `The schema is compatible with ${candidate.subject}. If the subject has it already, it keeps its version and id.`),
+    const isNew = await read("versions", candidate.subject).then(() => false, (error) => /not found/i.test(error.message));
+    return [isNew ? notice(`There is no subject "${candidate.subject}" yet, so the schema was compared with nothing. This creates the subject.`, "warn")
+      : h("p", "", `The schema is compatible with ${candidate.subject}. If the subject has it already, it keeps its version and id.`),
       confirmation("", "Register", async () => {
         const { version } = (await call("registry", { change: "register", ...candidate })).result;
         go(url("subject", { id: candidate.subject, ...version ? { version: String(version) } : {} }));
@@ -94,25 +100,30 @@ async function subjectActions(id, numbers, version) {
     unless(refused("Delete"), deleteButton("subject", `All versions of ${id} will be deleted. ${kept}`, id, () => remove({})))];
 }
 
-/** @param {Page} page */
-export async function subjects(page) {
-  const actions = h("div", "toolbar");
-  heading(page, "Subjects", actions);
+/** @returns {Promise<string[]>} */
+async function listSubjects() {
   /** @type {Set<string>} */
   const names = new Set();
   let offset = 0;
   while (offset < SUBJECTS_MAX) {
     const { result, next } = await call("registry", { read: "subjects", offset });
-    if (result === null) return page.root.append(card("", empty(NO_REGISTRY)));
-    for (const name of result) names.add(name);
+    for (const name of result ?? []) names.add(name);
     offset = next ?? Infinity;
   }
-  const refused = (await read("permissions", "any")).refusal || await onAnyTopic("Write");
-  actions.append(unless(refused, button("Register schema", () => registerDialog(""), "primary")));
+  if (offset !== Infinity) incomplete(`only the first ${count(SUBJECTS_MAX)} subjects were read`);
+  return [...names];
+}
+
+/** @param {Page} page */
+export async function subjects(page) {
+  const actions = h("div", "toolbar");
+  heading(page, "Subjects", actions);
+  const { result } = await call("registry", { read: "permissions", subject: "any" });
+  if (result === null) return page.root.append(card("", empty(NO_REGISTRY)));
+  actions.append(unless(result.refusal || await onAnyTopic("Write"), button("Register schema", () => registerDialog(""), "primary")));
   explainDisabled(page);
-  if (offset !== Infinity) page.root.append(notice(`Only the first ${count(SUBJECTS_MAX)} subjects were read.`, "warn"));
-  page.root.append(card("", table([...names], [["Subject", (name) => name, (name) => link("subject", name)]],
-    "There are no subjects that you may read.", page)));
+  return pollTable(page.root.appendChild(card("")), tableView(/** @type {string[]} */ ([]), [["Subject", (name) => name, (name) => link("subject", name)]],
+    "There are no subjects that you may read.", page), listSubjects, PAUSE_MS);
 }
 
 /** @param {Version} version */

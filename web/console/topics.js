@@ -1,8 +1,8 @@
 // The list of topics, and one topic.
 import { topicAccess } from "./access.js";
-import { configs, lossNotice } from "./admin.js";
+import { configs, lossNotice, readConfigs } from "./admin.js";
 import { EARLIEST, LATEST, TIMEOUT_MS, check, groupBy, kafka, metadata, offsets, propagated, sum, task } from "./api.js";
-import { replication, sizes } from "./figures.js";
+import { nameOf, replication, sizes } from "./figures.js";
 import { consumers } from "./groups.js";
 import { liveColumns } from "./load.js";
 import { deleteRecordsDialog } from "./offsets.js";
@@ -10,11 +10,15 @@ import { mayDeleteAllTopics, onAnyTopic, refusal } from "./permissions.js";
 import { Check, counted, mirrorTiles, notChecked, problemList, stateColumn, update } from "./problems.js";
 import { produceDialog } from "./produce.js";
 import { records } from "./records.js";
-import { area, button, card, confirmation, dialog, explainDisabled, field, form, go, gradually, h, heading, link, notice, pairs, pill, previewDialog,
-  size, table, tableView, tabs, tiles, unless, url } from "./ui.js";
+import { area, button, card, confirmation, dialog, explainDisabled, field, form, go, h, heading, link, notice, pairs, parseInteger, pill, poll, pollParts,
+  previewDialog, size, tableView, tabs, tiles, unless, url } from "./ui.js";
 /** @import {Partition, Topic} from "./api.js" */
 /** @import {Remote} from "./figures.js" */
-/** @import {Column, Page} from "./ui.js" */
+/** @import {Column, Page, Table} from "./ui.js" */
+/** @typedef {{index: number, state: [string, string], local: number, remote: number, lag: number, reason: string}} TieredRow */
+
+/** Each reading asks for the offsets of all these partitions. @param {number} partitions */
+const pauseFor = (partitions) => (partitions > 1000 ? 30000 : 10000);
 
 /** @param {Partition[]} partitions */
 const bounds = (partitions) => Promise.all([offsets(partitions, EARLIEST), offsets(partitions, LATEST)]);
@@ -29,14 +33,17 @@ export const partitionColumns = (findings) => [
 ];
 
 function createDialog() {
-  const optional = { type: "number", min: "1", placeholder: "Cluster default" };
+  const optional = { inputMode: "numeric", placeholder: "Cluster default" };
+  /** @param {string} text @param {string} expected */
+  const numberOf = (text, expected) => (text.trim() ? parseInteger(text, expected) : -1);
   dialog("Create topic", form([
     field("Name", "topic", { required: true }), field("Partitions", "partitions", optional),
-    field("Replication factor", "factor", optional), area("Settings, one NAME=VALUE per line", "settings"),
+    field("Replication factor", "factor", optional), area("Settings, one NAME=VALUE per line, such as retention.ms=7d", "settings"),
   ], "Create", async (values) => {
-    const entry = { name: values.topic.trim(), numPartitions: Number(values.partitions || -1), replicationFactor: Number(values.factor || -1),
-      configs: pairs(values.settings).map(({ key, value }) => ({ name: key, value })) };
-    check((await kafka("CreateTopics", { topics: [entry], timeoutMs: TIMEOUT_MS })).topics[0]);
+    const settings = await readConfigs("Topic", pairs(values.settings).map(({ key, value }) => ({ name: key, value })));
+    const entry = { name: values.topic.trim(), numPartitions: numberOf(values.partitions, "a number of partitions"),
+      replicationFactor: numberOf(values.factor, "a number of replicas"), configs: settings.values };
+    await kafka("CreateTopics", { topics: [entry], timeoutMs: TIMEOUT_MS }).then((response) => check(response.topics[0])).catch(settings.explain);
     await propagated(() => exists(entry.name));
     go(url("topic", { id: entry.name }));
   }));
@@ -54,27 +61,35 @@ function problemLinks(findings) {
 export async function topics(page) {
   const [create, findings, alerts] = [button("Create topic", createDialog, "primary"), new Check(), h("div")];
   heading(page, "Topics", create);
-  const [cluster, reason] = await Promise.all([replication(), onAnyTopic("Create")]);
-  unless(reason, create);
-  explainDisabled(page);
-  /** @type {Map<Partition, number>} */
-  const counts = new Map();
-  const parts = groupBy(cluster.topics.flatMap((t) => t.partitions), (p) => p.leaderId).map(async ([, led]) => {
-    const [start, end] = await bounds(led);
-    for (const p of led) counts.set(p, end(p) - start(p));
-  });
+  /** @type {Topic[]} */
+  let list = [];
+  /** By the partition's name. @type {Map<string, number>} */
+  let counts = new Map();
   const live = liveColumns("topics", (/** @type {Topic} */ t) => t.name);
-  const view = tableView(cluster.topics, [
+  const view = tableView(list, [
     ["Topic", (t) => t.name, (t) => h("span", "", link("topic", t.name), " ", t.isInternal ? pill("internal") : "")],
     stateColumn((t) => findings.labels(t.partitions, t.isCopy)), ["Partitions", (t) => t.partitions.length],
-    ["Replication factor", (t) => t.partitions[0]?.replicaNodes.length ?? NaN], ["Records (at most)", (t) => sum(t.partitions.map((p) => counts.get(p) ?? NaN))],
+    ["Replication factor", (t) => t.partitions[0]?.replicaNodes.length ?? NaN], ["Records (at most)", (t) => sum(t.partitions.map((p) => counts.get(nameOf(p)) ?? NaN))],
     live.size, ...live.rates,
-  ], `There are no topics that you may describe.${reason ? " The Users page shows your name and groups." : " Create one to get started."}`, page);
+  ], "There are no topics that you may describe.", page);
+  const permitted = onAnyTopic("Create").then((reason) => {
+    unless(reason, create);
+    explainDisabled(page);
+    view.emptyText += reason ? " The Users page shows your name and groups." : " Create one to get started.";
+  });
   findings.watch(page.root.appendChild(h("div", "", alerts)), () => {
     update(alerts, problemLinks(findings), notChecked(findings.result.notChecked));
     view.render(view.start);
   });
-  await gradually(page.root, parts, () => [card("", view.show(cluster.topics))]);
+  await pollParts(page.root, view, () => pauseFor(counts.size), async () => {
+    [{ topics: list }] = await Promise.all([replication(), permitted]);
+    const partitions = list.flatMap((t) => t.partitions);
+    counts = new Map(partitions.map((p) => [nameOf(p), counts.get(nameOf(p)) ?? NaN]));
+    return groupBy(partitions, (p) => p.leaderId).map(async ([, led]) => {
+      const [start, end] = await bounds(led);
+      for (const p of led) counts.set(nameOf(p), end(p) - start(p));
+    });
+  }, () => list);
   live.watch(view);
 }
 
@@ -87,44 +102,66 @@ function copyState(remote) {
   return [remote.lagBytes > 0 ? "Copying" : "Up to date", "good"];
 }
 
-/** @param {Partition[]} partitions @param {Awaited<ReturnType<typeof sizes>>} bytes */
-function tieredStorage(partitions, bytes) {
-  const rows = partitions.map((p) => {
-    const remote = bytes.remote(p);
-    const problems = [remote?.copyProblem, remote?.deleteProblem && `deletion is failing: ${remote.deleteProblem}`];
-    return { index: p.partitionIndex, state: copyState(remote), local: bytes.leader(p), remote: remote?.remoteBytes ?? NaN,
-      lag: remote?.lagBytes ?? NaN, reason: problems.filter(Boolean).join("; ") };
-  });
-  return {
-    figures: { "Remote size": size(sum(rows.map((row) => row.remote))), "Copy lag": size(sum(rows.map((row) => row.lag))) },
-    card: card("Tiered storage", table(rows, [
-      ["Partition", (row) => row.index], ["State", (row) => row.state[0], (row) => pill(...row.state)],
-      ["Local size", (row) => row.local, (row) => size(row.local)], ["Remote size", (row) => row.remote, (row) => size(row.remote)],
-      ["Copy lag", (row) => row.lag, (row) => size(row.lag)], ["Reason", (row) => row.reason],
-    ], "No partitions.")),
-  };
+/** @param {Partition[]} partitions @param {Awaited<ReturnType<typeof sizes>>} bytes @returns {TieredRow[]} */
+const tieredRows = (partitions, bytes) => partitions.map((p) => {
+  const remote = bytes.remote(p);
+  const problems = [remote?.copyProblem, remote?.deleteProblem && `deletion is failing: ${remote.deleteProblem}`];
+  return { index: p.partitionIndex, state: copyState(remote), local: bytes.leader(p), remote: remote?.remoteBytes ?? NaN,
+    lag: remote?.lagBytes ?? NaN, reason: problems.filter(Boolean).join("; ") };
+});
+
+/** @param {string} id */
+async function readPartitions(id) {
+  const entry = (await replication(id)).topics[0] ?? check((await metadata([id])).topics[0]);
+  const [[start, end], bytes] = await Promise.all([bounds(entry.partitions), sizes(entry)]);
+  const { partitions } = entry;
+  return { partitions, start, end, bytes, tiered: partitions.some(bytes.remote) ? tieredRows(partitions, bytes) : null };
 }
 
-/** @param {Page} page @param {Topic} entry @param {Check} findings */
-async function partitionsTab(page, entry, findings) {
-  const [[start, end], bytes] = await Promise.all([bounds(entry.partitions), sizes(entry)]);
-  const tiered = entry.partitions.some(bytes.remote) ? tieredStorage(entry.partitions, bytes) : null;
-  const live = liveColumns("partitions", (/** @type {Partition} */ p) => p.partitionIndex, entry.name);
-  const sizeTitle = tiered ? "Local size" : "Size";
-  const view = tableView(entry.partitions, [...partitionColumns(findings), ["Start offset", start], ["End offset", end],
-    [sizeTitle, bytes.leader, (p) => size(bytes.leader(p))], ...live.rates], "No partitions.", page);
-  page.root.append(tiles({ Partitions: entry.partitions.length, "Records (at most)": sum(entry.partitions.map((p) => end(p) - start(p))),
-    [sizeTitle]: size(sum(entry.partitions.map(bytes.leader))), [tiered ? "Local with replicas" : "Size with replicas"]: size(sum(entry.partitions.map(bytes.total))),
-    ...tiered?.figures }),
-  card("", live.watch(view)), tiered?.card ?? "");
-  return view;
+/** @param {Awaited<ReturnType<typeof readPartitions>>} reading */
+const partitionTiles = ({ partitions, start, end, bytes, tiered }) => tiles({
+  Partitions: partitions.length, "Records (at most)": sum(partitions.map((p) => end(p) - start(p))),
+  [tiered ? "Local size" : "Size"]: size(sum(partitions.map(bytes.leader))),
+  [tiered ? "Local with replicas" : "Size with replicas"]: size(sum(partitions.map(bytes.total))),
+  ...tiered && { "Remote size": size(sum(tiered.map((row) => row.remote))), "Copy lag": size(sum(tiered.map((row) => row.lag))) },
+});
+
+/** Returns a function that draws the states again. @param {Page} page @param {string} id @param {Check} findings */
+async function partitionsTab(page, id, findings) {
+  const [status, summary, lists] = [0, 1, 2].map(() => page.root.appendChild(h("div")));
+  const live = liveColumns("partitions", (/** @type {Partition} */ p) => p.partitionIndex, id);
+  const copies = tableView(/** @type {TieredRow[]} */ ([]), [
+    ["Partition", (row) => row.index], ["State", (row) => row.state[0], (row) => pill(...row.state)],
+    ["Local size", (row) => row.local, (row) => size(row.local)], ["Remote size", (row) => row.remote, (row) => size(row.remote)],
+    ["Copy lag", (row) => row.lag, (row) => size(row.lag)], ["Reason", (row) => row.reason],
+  ], "No partitions.");
+  const tieredCard = card("Tiered storage", copies.element);
+  /** @type {Awaited<ReturnType<typeof readPartitions>>} */
+  let now;
+  /** @type {Table<Partition> | undefined} */
+  let view;
+  await poll(status, () => pauseFor(view?.rows.length ?? 0), async () => {
+    now = await readPartitions(id);
+    update(summary, partitionTiles(now));
+    if (!view) {
+      view = tableView(now.partitions, [...partitionColumns(findings), ["Start offset", (p) => now.start(p)], ["End offset", (p) => now.end(p)],
+        [now.tiered ? "Local size" : "Size", (p) => now.bytes.leader(p), (p) => size(now.bytes.leader(p))], ...live.rates], "No partitions.", page);
+      lists.append(card("", live.watch(view)));
+    }
+    view.show(now.partitions);
+    copies.show(now.tiered ?? []);
+    if (!now.tiered) tieredCard.remove();
+    else if (!tieredCard.parentNode) lists.append(tieredCard);
+  });
+  return () => view?.render(view.start);
 }
 
 /** @param {string} id @param {number} current */
 function partitionsDialog(id, current) {
   previewDialog("Add partitions", [field(`New number of partitions (now ${current})`, "partitions",
-    { required: true, type: "number", min: String(current + 1), max: "100000" })], async (values) => {
-    const growth = { topic: id, partitions: Number(values.partitions) };
+    { required: true, inputMode: "numeric" })], async (values) => {
+    const growth = { topic: id, partitions: parseInteger(values.partitions, "a number of partitions") };
+    if (growth.partitions > 100000) throw new Error("Enter at most 100,000 partitions.");
     const { loss } = (await task("add-partitions", growth)).result;
     return [loss ? notice(`The cluster needs ${id}. With more partitions, ${loss}.`) : "",
       h("p", "", `${id} will have ${growth.partitions} partitions. This cannot be undone. Many keys will go to another partition than before, `
@@ -160,21 +197,20 @@ export async function topic(page) {
     unless(refused("Delete") && await mayDeleteAllTopics() ? "" : refused("Delete"), button("Delete topic", () => deleteDialog(id), "danger")));
   explainDisabled(page);
   const [findings, alerts] = [new Check(id), h("div")];
-  /** @type {Awaited<ReturnType<typeof partitionsTab>> | undefined} */
-  let view;
+  let redraw = () => {};
   findings.watch(page.root.appendChild(h("div", "", alerts)), () => {
     const mirror = findings.mirrors.get(id);
     update(alerts, problemList(findings.result.problems, true), notChecked(findings.result.notChecked), mirror ? mirrorTiles(mirror) : "");
     const restoring = findings.result.problems.some(({ name }) => name === "restore-unfinished") ? "The topic is read-only until its restore has finished." : "";
     unless(refused("Write") || (mirror?.hasCopy ? "A mirror topic is read-only until it is promoted." : restoring), produce);
     explainDisabled(page);
-    view?.render(view.start);
+    redraw();
   });
   page.root.append(tabs("topic", id, ["Records", "Partitions", "Consumers", "Access", "Settings"], tab));
   if (tab === "Settings") await configs(page, "Topic", id, refused("AlterConfigs"));
   else if (tab === "Consumers") await consumers(page, id);
   else if (tab === "Access") await topicAccess(page, id, refused);
-  else if (tab === "Partitions") view = await partitionsTab(page, (await replication(id)).topics[0] ?? entry, findings);
+  else if (tab === "Partitions") redraw = await partitionsTab(page, id, findings);
   else if (refused("Read")) page.root.append(notice(`Not authorized. ${refused("Read")}`, "warn"));
   else await records(page, id, refused("Write") && await onAnyTopic("Write"));
 }

@@ -1,5 +1,5 @@
 // Building blocks of the pages. Strings always become text nodes; nothing is parsed as HTML.
-import { incomplete, isDenied, sleep } from "./api.js";
+import { incomplete, isDenied, sleep, task } from "./api.js";
 
 /** @typedef {Node | string} Child */
 /** @typedef {{root: HTMLElement, query: URLSearchParams}} Page `root` is detached when the user leaves. */
@@ -10,6 +10,7 @@ import { incomplete, isDenied, sleep } from "./api.js";
  */
 
 const PAGE_ROWS = 50;
+export const LIST_PAUSE_MS = 5000;
 const numbers = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
 const collator = new Intl.Collator("en", { numeric: true });
 
@@ -54,9 +55,11 @@ export const link = (path, id) => h("a", { href: url(path, { id: String(id) }) }
 export const pill = (text, tone = "") => h("span", `pill ${tone}`, text);
 /** @param {string} text */
 export const empty = (text) => h("p", "nothing", text);
-/** @param {unknown} error */
-export const notice = (error, tone = "bad") =>
-  h("p", { className: `notice ${tone}`, role: "alert" }, error instanceof Error ? error.message : String(error));
+/** The message may have several lines. @param {unknown} error */
+export const notice = (error, tone = "bad") => h("p", { className: `notice ${tone}`, role: "alert" },
+  ...(error instanceof Error ? error.message : String(error)).split("\n").flatMap((line, i) => (i ? [" ", h("br"), line] : [line])));
+/** The lines of a task's `errors`. @param {string} text */
+export const warnings = (text) => text.split("\n").filter(Boolean).map((line) => notice(`Warning: ${line.replace(/(?<![.?])$/, ".")}`, "warn"));
 /** @param {string} title @param {Child[]} children */
 export const card = (title, ...children) => h("section", "card", title && h("h2", "", title), ...children);
 /** @param {string} text @param {() => unknown} onclick */
@@ -99,48 +102,129 @@ export async function section(page, title, load) {
   page.root.appendChild(card(title)).append(await load().catch((error) => notice(error, "warn")));
 }
 
+/** The readings in progress, each known by an element of its page. @type {Set<HTMLElement>} */
+const readings = new Set();
+/** The warnings of incomplete(), with the readings that may have caused each. @type {Map<string, {warning: HTMLElement, causes: Set<HTMLElement>}>} */
+const gaps = new Map();
+
+addEventListener("incomplete", (event) => {
+  const { message } = /** @type {ErrorEvent} */ (event);
+  for (const [known, { warning }] of gaps) if (!warning.isConnected) gaps.delete(known);
+  const warning = gaps.get(message)?.warning ?? notice(`Some figures may be missing: ${message}`, "warn");
+  gaps.set(message, { warning, causes: new Set(readings) });
+  if (!warning.isConnected) document.querySelector("main > header")?.after(warning);
+});
+
+/** Removes a warning when none of its possible causes is left. @param {HTMLElement} reading @param {Iterable<{causes: Set<HTMLElement>}>} among */
+function acquit(reading, among) {
+  const cleared = new Set([...among].filter(({ causes }) => causes.delete(reading) && !causes.size));
+  for (const gap of gaps.values()) if (cleared.has(gap)) gap.warning.remove();
+}
+
+/** A warning from before `run` that it does not repeat is no longer this reading's. @param {HTMLElement} reading @param {() => Promise<unknown>} run */
+async function read(reading, run) {
+  const earlier = [...gaps.values()];
+  readings.add(reading);
+  try {
+    await run();
+  } finally {
+    readings.delete(reading);
+    acquit(reading, reading.isConnected ? earlier : gaps.values());
+  }
+}
+
 /**
- * Runs `update` now, and then repeatedly while `element` is shown. Errors appear in the element.
+ * Runs `update` now, and then repeatedly while `element` is shown. Errors appear in the element, and meanwhile nothing on the page is green.
  * @param {HTMLElement} element @param {number | (() => number)} ms @param {() => Promise<unknown>} update
  */
 export async function poll(element, ms, update) {
   const status = element.appendChild(h("div"));
   let denied = false; // Each further attempt would add a line to the audit log.
-  const once = () => update().then(() => status.replaceChildren(), (error) => {
+  let readMs = 0;
+  const once = () => read(status, update).then(() => {
+    readMs = Date.now();
+    status.replaceChildren();
+  }, (error) => {
     denied = isDenied(error);
-    status.replaceChildren(notice(error, "warn"));
+    const warning = notice(error, "warn");
+    if (readMs) warning.append(" ", h("br"), h("span", "outdated", "Last read at ", time(readMs), "."));
+    status.replaceChildren(warning);
   });
   await once();
   void (async () => {
     const pause = () => sleep(typeof ms === "number" ? ms : ms());
-    for (await pause(); element.isConnected && !denied; await pause()) if (!document.hidden) await once();
+    while (!denied && await pause().then(() => element.isConnected)) if (!document.hidden) await once();
+    acquit(status, gaps.values());
   })();
 }
 
 const SLOW_BROKER_MS = 500;
 
 /**
+ * Calls `show` when all parts have arrived, or else after a short wait and again for each late one.
+ * @param {HTMLElement} element @param {Promise<unknown>[]} parts @param {(complete: boolean) => void} show
+ */
+async function showParts(element, parts, show) {
+  let [left, shown] = [parts.length, false];
+  const all = Promise.all(parts.map(async (part) => {
+    await part.catch((error) => element.isConnected && incomplete(error.message));
+    left--;
+    if (shown) show(left === 0);
+  }));
+  await Promise.race([sleep(SLOW_BROKER_MS), all]);
+  shown = true;
+  show(left === 0);
+  await all;
+}
+
+/**
  * Shows what several brokers send, without waiting long for a slow one. Its part appears when it arrives.
  * @param {HTMLElement} parent @param {Promise<unknown>[]} parts A failure becomes a warning on the page.
- * @param {() => Node[]} build Returns the content for the parts so far.
+ * @param {() => Node[]} build Returns the content for the parts so far. @returns {Promise<void>}
  */
-export async function gradually(parent, parts, build) {
+export function gradually(parent, parts, build) {
   const element = parent.appendChild(h("div"));
-  const settled = parts.map((part) => part.catch((error) => element.isConnected && incomplete(error.message)));
-  let [left, shown] = [parts.length, false];
-  const show = () => {
-    const typing = element.querySelector("input:focus");
-    element.replaceChildren(...build());
-    element.ariaBusy = String(left > 0);
-    if (typing) element.querySelector("input")?.focus();
-    shown = true;
-  };
-  await Promise.race([sleep(SLOW_BROKER_MS), Promise.all(settled.map(async (part) => {
-    await part;
-    left--;
-    if (shown) show();
-  }))]);
-  show();
+  return new Promise((resolve, reject) => {
+    read(element, () => showParts(element, parts, (complete) => {
+      const typing = element.querySelector("input:focus");
+      element.replaceChildren(...build());
+      element.ariaBusy = String(!complete);
+      if (typing) element.querySelector("input")?.focus();
+      resolve();
+    })).catch(reject);
+  });
+}
+
+/**
+ * A table that is filled as by gradually(), again and again.
+ * @template T @param {HTMLElement} parent @param {Table<T>} view @param {number | (() => number)} ms
+ * @param {() => Promise<Promise<unknown>[]>} start Returns the parts of one reading. @param {() => T[]} rows @returns {Promise<void>}
+ */
+export function pollParts(parent, view, ms, start, rows) {
+  const [status, element] = [parent.appendChild(h("div")), parent.appendChild(h("div"))];
+  return new Promise((resolve) => {
+    void poll(status, ms, async () => showParts(element, await start(), (complete) => {
+      view.show(rows());
+      if (!element.firstChild) element.append(card("", view.element));
+      if (element.ariaBusy !== "false") element.ariaBusy = String(!complete);
+      resolve();
+    })).then(resolve);
+  });
+}
+
+/**
+ * A table that is read again while it is shown. It goes if the permission does.
+ * @template T @param {HTMLElement} parent @param {Table<T>} view @param {() => Promise<T[]>} rows
+ */
+export function pollTable(parent, view, rows, ms = LIST_PAUSE_MS) {
+  const [status, element] = [parent.appendChild(h("div")), parent.appendChild(h("div"))];
+  return poll(status, ms, async () => {
+    view.show(await rows().catch((error) => {
+      if (isDenied(error)) element.replaceChildren();
+      throw error;
+    }));
+    if (!element.firstChild) element.append(view.element);
+  });
 }
 
 /** A sortable table that renders one page of rows at a time. @template T */
@@ -150,6 +234,8 @@ export class Table {
   start = 0;
   pageRows = PAGE_ROWS;
   filter = "";
+  /** Of the filter; shown unless the table is empty. @type {HTMLInputElement | undefined} */
+  input;
   body = h("tbody");
   range = h("span", "muted");
   previous = button("Previous", () => this.render(this.start - this.pageRows));
@@ -172,6 +258,7 @@ export class Table {
   /** @param {T[]} rows */
   show(rows) {
     this.rows = rows;
+    if (this.input) this.input.hidden = !rows.length;
     this.render(this.start < rows.length ? this.start : 0);
     return this.element;
   }
@@ -193,7 +280,7 @@ export class Table {
       cell.dataset.label = title; // Shown on a narrow screen, where each row is a block.
       return cell;
     }))));
-    if (!rows.length) body.append(h("tr", "", h("td", { colSpan: this.columns.length }, empty(this.filter ? "Nothing matches the filter." : this.emptyText))));
+    if (!rows.length) body.append(h("tr", "", h("td", { colSpan: this.columns.length }, empty(this.rows.length ? "Nothing matches the filter." : this.emptyText))));
     if (!body.isEqualNode(this.body)) this.body.replaceChildren(...body.children); // A poll must not take the focus away.
     this.pager.hidden = rows.length <= this.pageRows;
     this.previous.disabled = start === 0;
@@ -205,7 +292,7 @@ export class Table {
 /** @template T @param {T[]} rows @param {Column<T>[]} columns @param {string} emptyText @param {Page} [page] Adds a filter that is kept in its URL. */
 export function tableView(rows, columns, emptyText, page) {
   const view = new Table(columns, emptyText);
-  if (page && rows.length) {
+  if (page) {
     const input = h("input", { type: "search", placeholder: "Filter (press /)", ariaLabel: "Filter", value: page.query.get("q") ?? "" });
     input.oninput = () => {
       page.query.set("q", input.value);
@@ -214,6 +301,7 @@ export function tableView(rows, columns, emptyText, page) {
       view.render(0);
     };
     view.filter = input.value.toLowerCase();
+    view.input = input;
     view.element.prepend(input);
   }
   view.show(rows);
@@ -264,6 +352,9 @@ export const confirmation = (word, action, run) => form(word ? [field(`Type ${wo
   return run();
 });
 
+/** Saves at once, unless a task has warned. @param {string} title @param {string} errors The task's. @param {() => Promise<unknown>} save */
+export const saveUnlessWarned = (title, errors, save) => (errors ? dialog(title, ...warnings(errors), confirmation("", "Save anyway", save)) : save());
+
 /** @param {string} kind @param {string} consequence @param {string} word @param {() => Promise<unknown>} remove */
 export const deleteButton = (kind, consequence, word, remove) => button(`Delete ${kind}`, () =>
   dialog(`Delete ${kind}`, h("p", "", consequence), confirmation(word, "Delete", remove)), "danger");
@@ -302,10 +393,20 @@ export function taskButton(text, status, run) {
   return element;
 }
 
-/** @param {string} text @param {string} expected Completes "Enter ...". */
-export function parseInteger(text, expected, signed = false) {
+/** Removes the commas of a number that is written as count() does. Other text stays as it is. @param {string} text */
+export const ungrouped = (text) => (/^\s*[+-]?[1-9]\d{0,2}(,\d{3})+(\.\d+)?\s*$/.test(text) ? text.replaceAll(",", "").trim() : text);
+
+/** @param {string} typed @param {string} expected Completes "Enter ...". */
+export function parseInteger(typed, expected, signed = false) {
+  const text = ungrouped(typed);
   if (!(signed ? /^[+-]?\d+$/ : /^\d+$/).test(text.trim()) || !Number.isSafeInteger(Number(text))) throw new Error(`Enter ${expected}.`);
   return Number(text);
+}
+
+/** Any time that the commands take, in milliseconds since 1970. Without a zone, it is in the browser's. @param {string} text @returns {Promise<number>} */
+export async function readTime(text) {
+  const { ms, lacksZone } = (await task("read-time", { text: ungrouped(text) })).result;
+  return Math.max(0, lacksZone ? Date.parse(new Date(ms).toJSON().slice(0, -1)) : ms);
 }
 
 /** Milliseconds since 1970, or ISO 8601, which is local without a zone. Date.parse alone accepts nearly any text. @param {string} text */

@@ -2,6 +2,7 @@
  * input has `execute`; otherwise it just runs its checks. */
 #include "admin/resources/access.h"
 #include "admin/resources/acls_check.h"
+#include "admin/resources/names.h"
 #include "admin/resources/removal.h"
 #include "admin/resources/topics.h"
 #include "admin/resources/users.h"
@@ -100,10 +101,14 @@ bool web_task_add_acls(struct task *task)
         const char *problem =
             read_acl(task->call->input, json_object_array_get_idx(list, i), &acls.items[i]);
         if (problem != NULL) return refuse(task, problem);
+        if (acls.items[i].resource_type == ACL_CLUSTER &&
+            !view_equal(acls.items[i].resource_name, ACL_CLUSTER_NAME))
+            return refuse(task, "the cluster's resource name is kafka-cluster");
     }
     JSON_PUT(&task->result, JSON_OBJECT(NULL));
     if (!begin_change(task, "CreateAcls")) {
         acls_check(&task->talk, &acls, "choose the pattern Prefixed");
+        names_warn_unknown_in_acls(&task->talk, &acls);
         return true;
     }
     const struct create_acls_response *response = acls_create(&task->talk, &acls);
@@ -112,6 +117,64 @@ bool web_task_add_acls(struct task *task)
                    response->results.items[i].error_message))
             return false;
     return response != NULL;
+}
+
+static bool is_same_acl(const struct access_control_entry_record *a,
+                        const struct access_control_entry_record *b)
+{
+    return a->resource_type == b->resource_type && a->pattern_type == b->pattern_type &&
+           a->operation == b->operation && a->permission_type == b->permission_type &&
+           view_equal(a->resource_name, b->resource_name) &&
+           view_equal(a->principal, b->principal) && view_equal(a->host, b->host);
+}
+
+/* Whether one of the ACLs gives the login Alter on the cluster, from some host. */
+static bool lets_change_acls(const struct acls *acls, const struct access_login *login)
+{
+    for (int32_t i = 0; i < acls->count; i++) {
+        const struct access_control_entry_record *acl = &acls->items[i];
+        struct view group = acl->principal;
+        if (acl->resource_type != ACL_CLUSTER || acl->permission_type != ACL_ALLOW ||
+            (acl->operation != ACL_ALTER && acl->operation != ACL_ALL))
+            continue;
+        if (view_equal(acl->principal, login->principal) || view_is(acl->principal, "User:*"))
+            return true;
+        if (!view_skip(&group, ACL_GROUP_TYPE ":")) continue;
+        for (int32_t g = 0; g < login->groups.count; g++)
+            if (view_equal(group, login->groups.items[g])) return true;
+    }
+    return false;
+}
+
+bool web_task_acl_loss(struct task *task)
+{
+    struct talk *talk = &task->talk;
+    struct access_control_entry_record acl;
+    struct acls_changes changes = {
+        .deleted = {&acl, 1}
+    };
+    struct access_login login;
+    JSON_PUT(&task->result, JSON_OBJECT(NULL));
+    /* An ACL that could not be added here can still be deleted. */
+    if (read_acl(task->call->input, json_object_object_get(task->call->input, "acl"), &acl) != NULL)
+        return true;
+    const struct describe_acls_response *response = acls_describe(talk, NULL);
+    if (response == NULL ||
+        !check(task, "DescribeAcls", response->error_code, response->error_message) ||
+        !acls_flatten(talk, response, &changes.before))
+        return false;
+    changes.after.items = talk_get(talk, ((size_t)changes.before.count + 1) * sizeof(acl));
+    if (changes.after.items == NULL) return false;
+    for (int32_t i = 0; i < changes.before.count; i++)
+        if (!is_same_acl(&changes.before.items[i], &acl))
+            changes.after.items[changes.after.count++] = changes.before.items[i];
+    acls_check_changes(talk, &changes);
+    if (access_read_login(talk, &login) && !view_is(login.access, "super-user") &&
+        lets_change_acls(&changes.deleted, &login) && !lets_change_acls(&changes.after, &login))
+        talk_report(
+            talk, TALK_WARNING,
+            "no other ACL gives you the Alter permission on the cluster, so you will not be able to add this one again");
+    return true;
 }
 
 /* ---- partitions ------------------------------------------------------------------------------ */
@@ -168,6 +231,7 @@ bool web_task_set_password(struct task *task)
                                                            : users_name_problem(credential.user);
     if (problem == NULL) problem = users_password_problem(credential.password);
     if (problem != NULL) return refuse(task, problem);
+    (void)names_warn_about_user(&task->talk, credential.user);
     users_warn_about_password(&task->talk, credential.password);
     JSON_PUT(&task->result, JSON_OBJECT(NULL));
     if (!begin_change(task, "AlterUserScramCredentials")) return true;

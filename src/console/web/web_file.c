@@ -1,4 +1,5 @@
 /* web_file.c - the embedded files of web/console, and the protocol reference. */
+#include "admin/talk.h"
 #include "console/web/web_call.h"
 #include "gen/errors.h"
 #include "text/json_writer.h"
@@ -12,14 +13,16 @@ static const struct {
 #include "gen/console_files.inc" /* The Makefile writes a row for each file. */
 };
 
-static void put_error_names(struct out *out)
+/* The name and the description of each code. */
+static void put_errors(struct out *out)
 {
     struct json_writer w = {.out = out};
     char key[8];
     JSON_PUT(&w, JSON_OBJECT(NULL));
     for (int16_t code = -1; code < 256; code++) {
         (void)snprintf(key, sizeof(key), "%d", code);
-        JSON_PUT(&w, JSON_TEXT(key, kafka_error_name(code)));
+        JSON_PUT(&w, JSON_ARRAY(key), JSON_TEXT(NULL, kafka_error_name(code)),
+                 JSON_TEXT(NULL, talk_error_text(code)), JSON_END);
     }
     json_writer_end(&w);
 }
@@ -31,7 +34,7 @@ static const struct {
     {"index.html",  page_html_index },
     {"errors.html", page_html_errors},
     {"search.js",   page_html_search},
-    {"errors.json", put_error_names },
+    {"errors.json", put_errors      },
 };
 
 static void put_message_page(struct out *out, const struct wire_message *message, const char *name)

@@ -2,6 +2,8 @@
 #include "broker/broker.h"
 #include "broker/security/token_users.h"
 #include "console/web/web_store.h"
+#include "core/config.h"
+#include "core/metadata/image_credentials.h"
 #include "sys/clock.h"
 #include "text/json_writer.h"
 #include "text/view_text.h"
@@ -256,6 +258,42 @@ bool web_session_open(struct web_call *call, const struct oidc_tokens *tokens)
     return admit(call, credentials_of(call, tokens));
 }
 
+/* Of the listener's mechanisms: one for which the user has a SCRAM credential, or else PLAIN.
+ * Trying them in turn would count as failed logins, and send a SCRAM user's password in the clear.
+ */
+static void choose_mechanism(struct shard *shard, void *argument)
+{
+    static const enum sasl_mechanism preferred[] = {SASL_SCRAM_SHA_512, SASL_SCRAM_SHA_256,
+                                                    SASL_PLAIN};
+    struct web_call *call = argument;
+    struct sasl_login *login = &call->login;
+    struct view enabled =
+        web_setting(call->web->settings, call->route.listener, "sasl.enabled.mechanisms");
+    for (size_t i = 0; i < ARRAY_SIZE(preferred); i++) {
+        if (enabled.size > 0 &&
+            !config_list_has(enabled, view_of_string(sasl_mechanism_name(preferred[i]))))
+            continue;
+        login->mechanism = preferred[i];
+        if (login->delegation_token || preferred[i] == SASL_PLAIN ||
+            image_credentials_scram(node_of(shard)->image, (int8_t)preferred[i], login->username,
+                                    &call->arena) != NULL)
+            return;
+    }
+}
+
+static bool connect_with_own_mechanism(struct web_call *call)
+{
+    call->login.mechanism = SASL_SCRAM_SHA_512;
+    if (!console_on_shard(call->http, 0, choose_mechanism, call))
+        return console_fail(call->http, 503, "the node is not responding");
+    if (web_connect(call)) return true;
+    /* The broker's message would show the mechanism, and so which users exist. */
+    return call->http->status == 401 &&
+           console_fail(
+               call->http, 401,
+               "the broker rejected the SASL login; check the user name and the password, or choose the mechanism yourself");
+}
+
 bool web_login(struct web_call *call)
 {
     struct sasl_login *login = &call->login;
@@ -263,15 +301,16 @@ bool web_login(struct web_call *call)
                                  .username = web_text(call->input, "user"),
                                  .password = web_text(call->input, "password"),
                                  .delegation_token = web_text(call->input, "token").size > 0};
+    bool chooses = web_text(call->input, "mechanism").size == 0;
     if (!call->route.sasl) return console_fail(call->http, 400, "the listener needs no login");
-    if (login->mechanism > SASL_SCRAM_SHA_512)
+    if (!chooses && login->mechanism > SASL_SCRAM_SHA_512)
         return console_fail(call->http, 400,
                             "the mechanism must be PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512");
     if (!is_text(login->username, USER_BYTES) || !is_text(login->password, PASSWORD_BYTES))
         return console_fail(call->http, 400,
                             "the user name must have 1 to 255 bytes, and the password 1 to 1023");
     bool accepted = ++call->web->login_count <= LOGINS_MAX
-                        ? web_connect(call)
+                        ? (chooses ? connect_with_own_mechanism : web_connect)(call)
                         : console_fail(call->http, 429, "too many logins at once; try again");
     call->web->login_count--;
     if (!accepted) { /* The broker logs and counts the failure too, but with this node's address. */

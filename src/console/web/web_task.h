@@ -21,6 +21,15 @@ bool web_task_login(struct task *task);
 bool web_task_topic_access(struct task *task);
 bool web_task_users(struct task *task);
 bool web_task_add_acls(struct task *task);
+bool web_task_acl_loss(struct task *task);
 bool web_task_add_partitions(struct task *task);
 bool web_task_set_password(struct task *task);
 bool web_task_remove_user(struct task *task);
+
+/* In web_forms.c. The same. */
+bool web_task_read_configs(struct task *task);
+bool web_task_read_quota(struct task *task);
+bool web_task_read_time(struct task *task);
+
+/* False: the topic is only compacted, which is reported. True if its configs are unknown. */
+MUST_USE bool web_task_may_delete_records(struct task *task, struct view topic);

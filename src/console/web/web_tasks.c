@@ -308,7 +308,9 @@ static bool plan_deletion(struct task *task)
     struct json_object *input = task->call->input;
     struct offsets_deletion deletion = {number_of(input, "offset", -1), number_of(input, "ms", -1)};
     struct offset_rows rows = {0};
-    if (!select_rows(task, &rows) || !offsets_plan_deletion(&task->talk, &rows, deletion))
+    if (!select_rows(task, &rows) ||
+        (rows.count > 0 && !web_task_may_delete_records(task, rows.items->topic)) ||
+        !offsets_plan_deletion(&task->talk, &rows, deletion))
         return false;
     put_rows(&task->result, NULL, &rows);
     return true;
@@ -470,6 +472,10 @@ bool web_task(struct web_call *call)
         {"plan-config",    plan_config            },
         {"plan-reset",     plan_reset             },
         {"plan-deletion",  plan_deletion          },
+        {"read-configs",   web_task_read_configs  },
+        {"read-quota",     web_task_read_quota    },
+        {"read-time",      web_task_read_time     },
+        {"acl-loss",       web_task_acl_loss      },
         {"login",          web_task_login         },
         {"topic-access",   web_task_topic_access  },
         {"users",          web_task_users         },

@@ -136,7 +136,7 @@ async function register(values) {
 async function schemas() {
   await open("subjects");
   await click("Register schema");
-  for (const [schema, problem] of [[" ", /the schema is empty/], ["{", /Schema registry: |not compatible/]]) {
+  for (const [schema, problem] of [[" ", /the schema is empty/], ["{", /not a valid Avro schema/]]) {
     await submit({ subject: "orders-value", schema }, "Preview");
     await see(problem, "dialog .notice");
   }

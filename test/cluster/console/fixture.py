@@ -1,12 +1,16 @@
 """A secured cluster, a client of the console's API, and the browser's tools."""
 from __future__ import annotations
 
+import contextlib
 import http.client
+import http.server
 import json
 import shutil
 import ssl
 import subprocess
 import sys
+import threading
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -92,6 +96,24 @@ def install() -> None:
         if not stamp.exists() or stamp.read_text() != lock:
             subprocess.run(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"], cwd=HERE, check=True)
             stamp.write_text(lock)
+
+
+@contextlib.contextmanager
+def actions(**functions: Callable[..., object]) -> Iterator[str]:
+    """Lets a browser script call the functions, with a POST to /NAME/NUMBER... Yields the address."""
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            name, *numbers = self.path[1:].split("/")
+            functions[name](*map(int, numbers))
+            self.send_response_only(204)
+            self.end_headers()
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever).start()
+        try:
+            yield f"127.0.0.1:{server.server_port}"
+        finally:
+            server.shutdown()
 
 
 def browse(script: str, **options: object) -> None:

@@ -294,7 +294,9 @@ async function quotas() {
   await open("quotas");
   await click("Set quota");
   await shot("set-quota");
-  await confirm({ user: markup, "default-client-id": true, value: "1048576" }, "Save");
+  await submit({ user: markup, "default-client-id": true, value: "1048576" }, "Save");
+  await see("is not a SCRAM user", "dialog .notice");
+  await confirm({}, "Save anyway");
   await reopenUntil("quotas", {}, 1, [markup]);
   assert.deepEqual(dohle("quota", "list", "--json"), [{ entity: { user: markup, "client-id": null }, quotas: { producer_byte_rate: 1048576 } }]);
   await shot("quotas");
