@@ -92,6 +92,13 @@ groups:
         annotations:
           summary: The directory {{ $labels.directory }} is full and rejects writes; free some space.
           repair: dohle help disk-full
+      # The second condition keeps a burst of writes to a nearly empty disk from firing it.
+      - alert: DohleDiskFillingUp
+        expr: predict_linear(dohle_log_dir_free_bytes[1h], 6 * 3600) < 0 and dohle_log_dir_free_bytes < dohle_log_dir_size_bytes / 2
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: At the rate of the last hour, the disk of {{ $labels.directory }} will be full within six hours; dohle topic usage shows which topics grow.
       - alert: DohleRecordsSetAside
         expr: dohle_log_removals_total{action="kept", reason!="outdated"} > 0 unless dohle_log_removals_total == dohle_log_removals_total offset 1h
         labels: {severity: warning, problem: records-set-aside}
@@ -163,11 +170,15 @@ groups:
         annotations:
           summary: Shard {{ $labels.shard }} is more than 90% busy; raise dohle.shards, or move partitions to other brokers.
       - alert: DohleConsumerLagGrowing
-        expr: dohle_group_lag > 10000 and deriv(dohle_group_lag[10m]) > 0
-        for: 15m
+        # The second line is for a node that hides the names of groups, and the third for partitions whose leader is Apache Kafka.
+        expr: |
+          (last_over_time(dohle_group_lag_seconds[5m]) > 600 and deriv(dohle_group_lag_seconds[10m]) > -0.1)
+          or (dohle_group_lag_max_seconds > 600 and deriv(dohle_group_lag_max_seconds[10m]) > -0.1 unless on (job, instance) dohle_group_members)
+          or (dohle_group_lag > 10000 and deriv(dohle_group_lag[10m]) > 0 unless last_over_time(dohle_group_lag_seconds[5m]))
+        for: 10m
         labels: {severity: warning}
         annotations:
-          summary: The lag of a group is large and growing.
+          summary: A group is far behind and is not catching up; run dohle group list --lag.
       - alert: DohleConsumerLagUnknown
         expr: dohle_group_lag_unknown > 0
         for: 10m

@@ -1,5 +1,5 @@
 /* offsets_leaders.c - ListOffsets and DeleteRecords, batched by leader. See offsets.h. */
-#include "admin/offsets.h"
+#include "admin/offsets_tagged.h"
 #include "gen/delete_records_request.h"
 #include "gen/delete_records_response.h"
 #include "gen/list_offsets_request.h"
@@ -12,6 +12,7 @@
 #define TIERED_VERSION       9 /* For the next two. */
 #define TIME_EARLIEST_LOCAL  (-4)
 #define TIME_LATEST_TIERED   (-5)
+#define TIMEOUT_VERSION      10
 #define READ_COMMITTED       1
 
 /* One kind of request, and the rows of one leader that it is sent for. */
@@ -26,6 +27,8 @@ struct leader_call {
     int8_t isolation_level;
     size_t field; /* The offset in a row of what ListOffsets sets. */
     struct view delete_tags;
+    struct offsets_tags *tags; /* By row; or NULL. */
+    int32_t remote_timeout_ms; /* With `tags`. */
 
     struct offset_row **batch;
     uint32_t batch_count;
@@ -65,6 +68,8 @@ static bool build_list(struct leader_call *call, struct talk_question *out)
                              &partitions[i]);
         partitions[i].partition_index = call->batch[i]->partition;
         partitions[i].timestamp = call->time_ms;
+        if (call->tags != NULL)
+            partitions[i].tags = call->tags[call->batch[i] - call->rows->items].request;
         if (begins_topic(call, i)) {
             topics[request->topics.count].name = call->batch[i]->topic;
             topics[request->topics.count++].partitions.items = &partitions[i];
@@ -72,6 +77,8 @@ static bool build_list(struct leader_call *call, struct talk_question *out)
         topics[request->topics.count - 1].partitions.count++;
     }
     int16_t version = call->time_ms <= TIME_EARLIEST_LOCAL ? TIERED_VERSION : LIST_OFFSETS_VERSION;
+    if (call->tags != NULL) version = TIMEOUT_VERSION;
+    request->timeout_ms = call->remote_timeout_ms;
     *out = (struct talk_question){&wire_list_offsets_request, request, version, NULL};
     return true;
 }
@@ -85,6 +92,10 @@ static void take_list(struct leader_call *call, const void *body)
                 &response->topics.items[t].partitions.items[p];
             set_result(call, response->topics.items[t].name, in->partition_index, in->error_code,
                        in->offset);
+            if (call->tags == NULL) continue;
+            const struct offset_row *row =
+                offsets_row_of(call->rows, response->topics.items[t].name, in->partition_index);
+            if (row != NULL) call->tags[row - call->rows->items].response = in->tags;
         }
 }
 
@@ -231,6 +242,21 @@ bool offsets_list(struct talk *talk, struct offset_rows *rows, enum offsets_fiel
         .isolation_level = field == OFFSETS_STABLE ? READ_COMMITTED : 0,
         .field = fields[field].at,
     });
+}
+
+bool offsets_tagged_list_start(struct talk *talk,
+                               struct offset_rows *rows,
+                               struct offsets_tags *tags,
+                               int32_t remote_timeout_ms)
+{
+    return run_call((struct leader_call){.talk = talk,
+                                         .rows = rows,
+                                         .build = build_list,
+                                         .take = take_list,
+                                         .time_ms = TIME_EARLIEST,
+                                         .field = offsetof(struct offset_row, start),
+                                         .tags = tags,
+                                         .remote_timeout_ms = remote_timeout_ms});
 }
 
 bool offsets_look_up(struct talk *talk, struct offset_rows *rows, int64_t time_ms)

@@ -196,7 +196,7 @@ static void scrape_page(struct console *console,
                         bool (*print)(struct metrics_question *, struct console_reply *))
 {
     struct metrics_question *question = calloc(1, sizeof(*question));
-    if (question != NULL) question->scrape = scrape_new();
+    if (question != NULL) question->scrape = scrape_new(print == print_own_names);
     if (question == NULL || question->scrape == NULL) {
         free(question);
         text_reply(reply, 500, "out of memory");

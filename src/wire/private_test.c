@@ -33,6 +33,7 @@
 #include "gen/tags/probe.h"
 #include "gen/tags/problem_list.h"
 #include "gen/tags/produce_condition.h"
+#include "gen/tags/record_times.h"
 #include "gen/tags/remote_report.h"
 #include "gen/tags/repair.h"
 #include "gen/tags/replica_limit.h"
@@ -43,6 +44,7 @@
 #include "gen/tags/stored_defaults.h"
 #include "gen/tags/stored_metadata.h"
 #include "gen/tags/stored_stamp.h"
+#include "gen/tags/throttled_consumers.h"
 #include "gen/tags/unreached_peers.h"
 #include "gen/tags/wall_clock.h"
 #include "wire/private_table.h"
@@ -128,6 +130,14 @@ static void small_values_have_the_released_bytes(void **state)
     check(&wire_private_disk_report, &VIEW("ab"), "904e02 6162", "0+");
     check(&wire_private_group_timeline_request, &VIEW("ab"), "924e02 6162", "0+");
     check(&wire_private_group_timeline, &VIEW("ab"), "924e02 6162", "0+");
+    check(&wire_private_record_times_request, &VIEW("ab"), "924f02 6162", "0+");
+    check(&wire_private_record_times, &VIEW("ab"), "924f02 6162", "0+");
+    check(&wire_private_record_offset_item, &(struct record_offset){258}, "0000000000000102", "8+");
+    check(&wire_private_record_time_item, &(struct record_time){-2}, "fffffffffffffffe", "8+");
+    check(&wire_private_throttled_consumers_request, NULL, "934f00", "0+");
+    check(&wire_private_throttled_consumers, &VIEW("ab"), "934f02 6162", "0+");
+    check(&wire_private_throttled_consumer_item, &(struct throttled_consumer){VIEW("a"), VIEW("b")},
+          "0161 0162", "4+");
     check(&wire_private_activity_request, &VIEW("ab"), "964e02 6162", "0+");
     check(&wire_private_activity_entries, &VIEW("ab"), "964e02 6162", "0+");
     check(&wire_private_designated_leader, &(int32_t){258}, "914e04 00000102", "4+");

@@ -1,11 +1,15 @@
 // Replication state and lag, which the node computes with the code of the commands, and sizes.
 import { brokerIds, flatten, gather, groupBy, isDenied, kafka, sum, task } from "./api.js";
 /** @import {Message, Partition, Topic} from "./api.js" */
-/** @typedef {Partition & {errorCode: number, committed: number, start: number, end: number, target: number, lag: number}} Row -1 is unknown. */
+/**
+ * @typedef {Partition & {errorCode: number, committed: number, start: number, end: number, target: number, lag: number, expired: number,
+ *   ageMs: number}} Row -1 is unknown.
+ */
 /**
  * `lag` is missing if the offsets could not be read. `members` is empty unless `describe` is set.
  * @typedef {{groupId: string, groupState: string, type: string, coordinator: number, describe?: boolean, positions: Row[], members: Message[],
- *   lag?: {records: number | null, unknown: number, uncommitted: number}}} Group
+ *   lag?: {records: number | null, unknown: number, uncommitted: number, waiting: number, neverCommitted: boolean, expired: number,
+ *     ageMs: number | null, unknownAges: number}}} Group
  */
 /** @typedef {{remoteBytes: number, lagBytes: number, failing: boolean, copyProblem: string, deleteProblem: string}} Remote NaN is unknown. */
 

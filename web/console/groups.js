@@ -5,7 +5,7 @@ import { timeline } from "./charts.js";
 import { listGroups, loadGroups, nameOf } from "./figures.js";
 import { deleteOffsetsDialog, resetDialog } from "./offsets.js";
 import { onGroup } from "./permissions.js";
-import { Table, button, card, count, deleteButton, explainDisabled, go, gradually, h, heading, link, pill, poll, table, tabs, tiles, unless, url } from "./ui.js";
+import { Table, button, card, count, deleteButton, explainDisabled, go, gradually, h, heading, link, notice, pill, poll, table, tabs, tiles, unless, url } from "./ui.js";
 /** @import {Message} from "./api.js" */
 /** @import {Group, Row} from "./figures.js" */
 /** @import {Column, Page} from "./ui.js" */
@@ -18,7 +18,11 @@ const TONES = { Stable: "good", Empty: "", Dead: "bad" };
 
 /** @param {Group} entry */
 const lagText = ({ groupId, lag }) => (groupId === MIRROR_GROUP ? h("a", { href: "#/mirrors" }, "See Mirrors")
-  : `${lag?.unknown ? "at least " : ""}${count(lag?.records ?? NaN)}`);
+  : lag?.neverCommitted ? `no commit, up to ${count(lag.waiting)}` : `${lag?.unknown ? "at least " : ""}${count(lag?.records ?? NaN)}`);
+/** @param {number} ms */
+const secondsText = (ms) => count(ms >= 0 ? Math.round(ms / 1000) : NaN);
+/** @param {Group} entry */
+const ageText = ({ lag }) => `${lag?.unknownAges && lag.ageMs ? "at least " : ""}${secondsText(lag?.ageMs ?? NaN)}`;
 /** @param {number} offset */
 const known = (offset) => (offset < 0 ? NaN : offset);
 
@@ -42,7 +46,7 @@ async function loadByBroker(list, topic) {
   return (await brokerIds()).flatMap((broker) => {
     const listed = listGroups(broker).then((found) => {
       for (const entry of found) {
-        entry.describe = topic !== undefined && entry.groupState !== "Empty";
+        entry.describe = topic !== undefined;
         list.push(entry);
         waiting.push(entry);
       }
@@ -55,7 +59,8 @@ async function loadByBroker(list, topic) {
 /** @param {Column<Group>[]} middle @returns {Column<Group>[]} */
 const groupColumns = (...middle) => [
   ["Group", (g) => g.groupId, (g) => link("group", g.groupId)], ["Type", (g) => g.type],
-  ["State", (g) => g.groupState, (g) => pill(g.groupState, TONES[g.groupState] ?? "warn")], ...middle, ["Lag", (g) => g.lag?.records ?? NaN, lagText],
+  ["State", (g) => g.groupState, (g) => pill(g.groupState, TONES[g.groupState] ?? "warn")], ...middle,
+  ["Lag", (g) => (g.lag?.neverCommitted ? g.lag.waiting : g.lag?.records ?? NaN), lagText], ["Lag in seconds", (g) => g.lag?.ageMs ?? NaN, ageText],
 ];
 
 /** @param {Page} page */
@@ -80,6 +85,12 @@ export async function consumers(page, topic) {
 /** @param {Message} member */
 const assignmentText = (member) => groupBy(/** @type {Message[]} */ (member.assigned), (p) => p.topic)
   .map(([topic, list]) => `${topic}: ${list.map((p) => p.partitionIndex).join(", ")}`).join("; ") || "–";
+
+/** What explains the lag, or is missing from it. @param {Group} entry */
+const lagNotices = ({ lag, members, positions }) => [
+  lag?.expired ? `Records that expired before the group read them: ${count(lag.expired)}, in ${positions.filter((p) => p.expired).map(nameOf).join(", ")}.` : "",
+  members.some((m) => m.throttled) ? `A quota throttles ${members.filter((m) => m.throttled).map((m) => m.id).join(", ")}.` : "",
+].filter(Boolean).map((text) => notice(text, "warn"));
 
 /** @param {Message} reading @param {string[]} ids @returns {Mark[]} */
 function memberMarks(reading, ids) {
@@ -117,15 +128,16 @@ export async function group(page) {
   /** @type {Table<Row>} */
   const positions = new Table([["Topic", (p) => nameOf(p), (p) => link("topic", p.topic)], ["Partition", (p) => p.partitionIndex],
     [entry.type === "share" ? "Start offset" : "Committed offset", (p) => known(p.committed), offsetLink], ["End offset", (p) => known(p.end)],
-    ["Lag", (p) => known(p.lag)]], "The group has no offsets.");
+    ["Lag", (p) => known(p.lag)], ["Lag in seconds", (p) => known(p.ageMs), (p) => secondsText(p.ageMs)]], "The group has no offsets.");
   await poll(page.root.appendChild(h("div", "", summary)), 3000, async () => {
     entry.describe = true;
     const errors = await loadGroups([entry]);
     if (!entry.lag) throw new Error(errors);
     if (errors) incomplete(errors.split("\n")[0]);
-    const { uncommitted } = entry.lag;
+    const uncommitted = entry.lag.neverCommitted ? 0 : entry.lag.uncommitted;
     const lag = h("span", "", lagText(entry), uncommitted && !reserved ? h("small", "muted", `not counting ${count(uncommitted)} without a commit`) : "");
-    summary.replaceChildren(tiles({ State: entry.groupState, Type: entry.type, Members: entry.members.length, "Total lag": lag, Coordinator: `Broker ${entry.coordinator}` }));
+    summary.replaceChildren(tiles({ State: entry.groupState, Type: entry.type, Members: entry.members.length, "Total lag": lag,
+      "Lag in seconds": ageText(entry), Coordinator: `Broker ${entry.coordinator}` }), ...lagNotices(entry));
     members.show(entry.members);
     positions.show(entry.positions);
   });

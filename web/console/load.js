@@ -64,7 +64,7 @@ export async function load(page) {
   let baselines = [];
   const views = LISTS.map(([, , first, emptyText]) => shortTable([...first, ...RATES], emptyText));
   const groups = shortTable([["Group", (g) => g.group, (g) => link("group", g.group)], figure("Lag", (g) => g.lag),
-    figure("Growth/s", (g) => g.lagGrowthPerSec)], "No group's lag is growing.");
+    figure("Growth/s", (g) => g.lagGrowthPerSec), figure("Lag in seconds", (g) => g.lagSeconds)], "No group is behind.");
   const selector = choice("Busiest by", "order", Object.values(ORDERS));
   const notes = h("div");
   const sort = () => views.forEach((view) => sortBy(view, ORDERS[order]));
@@ -74,9 +74,9 @@ export async function load(page) {
     views.forEach((view) => view.render(0));
   };
   sort();
-  sortBy(groups, "Growth/s");
+  sortBy(groups, "Lag in seconds");
   heading(page, "Load", selector);
-  page.root.append(notes, ...views.map((view, i) => card(LISTS[i][1], view.element)), card("Groups whose lag grows", groups.element));
+  page.root.append(notes, ...views.map((view, i) => card(LISTS[i][1], view.element)), card("Groups that are behind", groups.element));
   const status = notes.appendChild(h("div"));
   await poll(notes, PAGE_PAUSE_MS, async () => {
     const { result, errors } = await task("load", { order, topics: ROWS, partitions: ROWS, clients: ROWS, groups: 10000,
@@ -88,7 +88,7 @@ export async function load(page) {
     else if (age >= BASELINE_MS) baselines = [...baselines.slice(-1), lags];
     status.replaceChildren(...[errors, ...limits(result)].filter(Boolean).map((text) => notice(text, "warn")));
     views.forEach((view, i) => view.show(result[LISTS[i][0]]));
-    groups.show(result.groups.filter((/** @type {Message} */ g) => g.lagGrowthPerSec > 0));
+    groups.show(result.groups.filter((/** @type {Message} */ g) => g.behind));
   });
 }
 

@@ -130,7 +130,7 @@ imagePullSecrets: []
 # An existing service account for the nodes, the backup and the mirror.
 serviceAccountName: ""
 
-# With tls or an authorizer, the metrics name topics and groups only if settings has `dohle.http.trusted: true`. The lag alert needs them.
+# With tls or an authorizer, the metrics name topics and groups only if settings has `dohle.http.trusted: true`. Without them, the lag alert names no group.
 serviceMonitor:
   enabled: false
   # Or /metrics/kafka, for alerts that use Kafka's names.

@@ -60,12 +60,19 @@ struct activity_users {
 
 struct activity_group {
     struct view group;
-    int64_t lag;         /* -1: that of a partition is unknown. */
+    int64_t lag;         /* -1: that of a partition is unknown, or nothing is committed. */
     double growth_per_s; /* NaN: unknown. */
+    double lag_seconds;  /* Negative: unknown. */
 };
 
+/* Consumers commit only every few seconds, so a short lag in seconds is normal. */
+static inline bool activity_is_behind(const struct activity_group *group)
+{
+    return group->growth_per_s > 0 || group->lag_seconds >= 60;
+}
+
 struct activity_groups {
-    struct activity_group *items; /* Sorted by id; those with committed offsets. */
+    struct activity_group *items; /* Sorted by id; those with offsets or partitions. */
     uint32_t count;
     int64_t time_ms; /* talk_now_ms() */
 };
@@ -128,7 +135,8 @@ enum activity_order {
 /* By the lower-case end of its name; ACTIVITY_BY_BYTES for any other text. */
 enum activity_order activity_order_named(struct view name);
 
-/* Puts the highest first in each list. Groups are ordered by growth, and then no longer by id. */
+/* Puts the highest first in each list. Groups are ordered by lag in seconds, and no longer by id.
+ */
 void activity_sort(struct activity *activity, enum activity_order order);
 
 /* The most entries of each list; brokers have no limit. */

@@ -81,7 +81,9 @@ static int compare_groups(const void *a, const void *b)
 {
     const struct activity_group *one = a;
     const struct activity_group *two = b;
-    double difference = known(two->growth_per_s) - known(one->growth_per_s);
+    double difference = MAX(two->lag_seconds, 0) - MAX(one->lag_seconds, 0);
+    if (!(difference > 0 || difference < 0))
+        difference = known(two->growth_per_s) - known(one->growth_per_s);
     if (difference > 0 || difference < 0) return difference > 0 ? 1 : -1;
     if (one->lag != two->lag) return one->lag > two->lag ? -1 : 1;
     return view_compare(one->group, two->group);
@@ -190,7 +192,9 @@ void activity_put_json(struct json_writer *w,
     for (uint32_t i = 0; i < MIN(activity->groups.count, limits->groups); i++) {
         const struct activity_group *group = &activity->groups.items[i];
         JSON_PUT(w, JSON_OBJECT(NULL), JSON_STRING("group", group->group),
-                 JSON_INT_OR_NULL("lag", group->lag));
+                 JSON_INT_OR_NULL("lag", group->lag),
+                 JSON_BOOL("behind", activity_is_behind(group)));
+        put_rate(w, "lagSeconds", group->lag_seconds >= 0 ? group->lag_seconds : (double)NAN);
         put_rate(w, "lagGrowthPerSec", group->growth_per_s);
         JSON_PUT(w, JSON_END);
     }

@@ -78,31 +78,13 @@ static struct activity_reading read_broker(struct talk *talk,
 
 /* ---- groups ---------------------------------------------------------------------------------- */
 
-/* The groups of one coordinator. */
-struct coordinated {
-    struct offsets_group *groups;
-    uint32_t count;
+struct listed_groups {
+    struct group_description *items;
+    size_t count;
 };
 
-/* Share groups are at the end. */
-static bool fetch_offsets(struct talk *talk,
-                          int32_t broker,
-                          struct coordinated all,
-                          uint32_t share_count)
-{
-    uint32_t first_share = all.count - share_count;
-    bool complete = offsets_fetch_groups(talk, broker, all.groups, first_share);
-    for (uint32_t i = first_share; i < all.count; i++) {
-        struct group_description group = {.type = VIEW("share"), .coordinator = broker};
-        const char *name = group_name(talk, all.groups[i].id);
-        complete = name != NULL && group_fetch_offsets(talk, name, &group) && complete;
-        all.groups[i].rows = group.offsets;
-    }
-    return complete;
-}
-
 /* False: an error was reported. */
-static bool read_groups(struct talk *talk, int32_t broker, struct coordinated *out)
+static bool list_groups(struct talk *talk, int32_t broker, struct listed_groups *list)
 {
     struct list_groups_request request = {0};
     struct talk_question question = {&wire_list_groups_request, &request, 5, NULL};
@@ -111,36 +93,26 @@ static bool read_groups(struct talk *talk, int32_t broker, struct coordinated *o
     const struct list_groups_response *response =
         talk_require(talk, TALK_BROKER(broker), what, &question);
     if (response == NULL) return false;
-    uint32_t count = (uint32_t)MAX(response->groups.count, 0);
-    out->groups = talk_get(talk, count * sizeof(*out->groups));
-    if (out->groups == NULL) return false;
-    out->count = count;
-    uint32_t share_count = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        bool share = view_is(response->groups.items[i].protocol_type, "share");
-        share_count += share;
-        out->groups[share ? count - share_count : i - share_count].id =
-            response->groups.items[i].group_id;
-    }
-    return fetch_offsets(talk, broker, *out, share_count);
+    size_t more = (size_t)MAX(response->groups.count, 0);
+    struct group_description *grown = talk_get(talk, (list->count + more) * sizeof(*grown));
+    if (grown == NULL) return false;
+    if (list->count > 0) memcpy(grown, list->items, list->count * sizeof(*grown));
+    list->items = grown;
+    for (size_t i = 0; i < more; i++)
+        grown[list->count++] = group_of_listed(&response->groups.items[i], broker);
+    return true;
 }
 
-/* -1: unknown. An offset can outlive its topic for a moment, and then has no lag. */
-static int64_t lag_of(struct talk *talk,
-                      const struct activity_sample *sample,
-                      const struct offset_rows *rows)
+/* A partition without a leader that responds would be waited for. */
+static void skip_silent_leaders(struct talk *talk,
+                                const struct activity_sample *sample,
+                                struct offset_rows *rows)
 {
-    int64_t total = 0;
-    for (const struct offset_row *row = rows->items; row < rows->items + rows->count; row++) {
-        if (row->committed < 0 || talk_find_partition(talk, row->topic, row->partition) == NULL)
-            continue;
-        const struct offset_row *log = offsets_row_of(&sample->ends, row->topic, row->partition);
-        if (log == NULL || log->end < 0) return -1;
-        /* A share group acknowledges in any order, so its coordinator computes the lag. */
-        int64_t lag = row->lag >= 0 ? row->lag : MAX(log->end - row->committed, 0);
-        total += MIN(lag, INT64_MAX - total);
+    for (struct offset_row *row = rows->items; row < rows->items + rows->count; row++) {
+        const partition_metadata *p = talk_find_partition(talk, row->topic, row->partition);
+        if (p != NULL && activity_reading_of(sample, p->leader_id).source == ACTIVITY_NO_RESPONSE)
+            row->error = KAFKA_LEADER_NOT_AVAILABLE;
     }
-    return total;
 }
 
 static int compare_groups(const void *a, const void *b)
@@ -154,46 +126,38 @@ void activity_groups_sort(struct activity_groups *groups)
     sort_items(groups->items, groups->count, sizeof(*groups->items), compare_groups);
 }
 
-static bool set_lags(struct talk *talk,
-                     struct activity_sample *sample,
-                     const struct coordinated *by_broker)
+static struct activity_group figures_of(const struct group_description *d)
 {
-    const struct coordinated *end = by_broker + sample->metadata->brokers.count;
+    struct group_lag lag = group_total_lag(&d->offsets);
+    return (struct activity_group){.group = d->id,
+                                   .lag = lag.unknown > 0 || lag.never_committed ? -1 : lag.records,
+                                   .growth_per_s = NAN,
+                                   .lag_seconds = group_lag_seconds(group_oldest(d))};
+}
+
+/* False: out of memory. */
+static bool read_groups(struct talk *talk, struct activity_sample *sample)
+{
+    struct listed_groups list = {.items = talk_get(talk, 0)};
     struct activity_groups *out = &sample->groups;
-    size_t count = 0;
-    for (const struct coordinated *each = by_broker; each < end; each++)
-        count += each->count;
-    out->items = talk_get(talk, count * sizeof(*out->items));
-    out->time_ms = sample->ends_ms;
-    if (out->items == NULL) return false;
-    for (const struct coordinated *each = by_broker; each < end; each++)
-        for (uint32_t i = 0; i < each->count; i++)
-            if (each->groups[i].rows.count > 0)
-                out->items[out->count++] = (struct activity_group){
-                    each->groups[i].id, lag_of(talk, sample, &each->groups[i].rows), NAN};
+    for (int32_t i = 0; i < sample->metadata->brokers.count; i++)
+        if (sample->readings[i].source != ACTIVITY_NO_RESPONSE)
+            sample->complete &=
+                list_groups(talk, sample->metadata->brokers.items[i].node_id, &list);
+    sample->complete &= group_load_many(talk, list.items, list.count, true);
+    for (size_t i = 0; i < list.count; i++)
+        skip_silent_leaders(talk, sample, &list.items[i].offsets);
+    out->time_ms = talk_now_ms(talk);
+    out->items = talk_get(talk, list.count * sizeof(*out->items));
+    if (out->items == NULL || !group_load_ages(talk, list.items, list.count, GROUP_BRIEF_AGES))
+        return false;
+    for (size_t i = 0; i < list.count; i++)
+        if (list.items[i].offsets.count > 0) out->items[out->count++] = figures_of(&list.items[i]);
     activity_groups_sort(out);
     return true;
 }
 
 /* ---- logs ------------------------------------------------------------------------------------ */
-
-/* A partition without a leader that responds is left out, because it would be waited for. */
-static bool want_group_ends(struct talk *talk,
-                            struct activity_sample *sample,
-                            const struct coordinated *coordinated)
-{
-    for (uint32_t g = 0; g < coordinated->count; g++) {
-        const struct offset_rows *rows = &coordinated->groups[g].rows;
-        for (const struct offset_row *row = rows->items; row < rows->items + rows->count; row++) {
-            const partition_metadata *p = talk_find_partition(talk, row->topic, row->partition);
-            if (p != NULL &&
-                activity_reading_of(sample, p->leader_id).source != ACTIVITY_NO_RESPONSE &&
-                offsets_add(talk, &sample->ends, row->topic, row->partition) == NULL)
-                return false;
-        }
-    }
-    return true;
-}
 
 static bool read_ends(struct talk *talk, struct activity_sample *sample)
 {
@@ -234,8 +198,7 @@ const struct activity_sample *activity_sample(struct talk *talk, unsigned parts,
     size_t count = (size_t)MAX(metadata->brokers.count, 0);
     struct activity_sample *sample = talk_get(talk, sizeof(*sample));
     struct activity_reading *readings = talk_get(talk, count * sizeof(*readings));
-    struct coordinated *groups = talk_get(talk, count * sizeof(*groups));
-    if (sample == NULL || readings == NULL || groups == NULL) return NULL;
+    if (sample == NULL || readings == NULL) return NULL;
     *sample = (struct activity_sample){.metadata = metadata,
                                        .readings = readings,
                                        .start_ms = talk_now_ms(talk),
@@ -251,12 +214,9 @@ const struct activity_sample *activity_sample(struct talk *talk, unsigned parts,
         if (readings[i].source == ACTIVITY_LOGS) parts |= ACTIVITY_WITH_SIZES;
         sample->has_topic_clients = sample->has_topic_clients && !lacks_topic_clients(readings[i]);
     }
-    for (size_t i = 0; (parts & ACTIVITY_WITH_GROUPS) != 0 && i < count; i++) {
-        if (readings[i].source == ACTIVITY_NO_RESPONSE) continue;
-        sample->complete &= read_groups(talk, metadata->brokers.items[i].node_id, &groups[i]);
-        if (!want_group_ends(talk, sample, &groups[i])) return NULL;
-    }
-    if (!read_ends(talk, sample) || !set_lags(talk, sample, groups)) return NULL;
+    sample->groups = (struct activity_groups){talk_get(talk, 0), 0, sample->start_ms};
+    if ((parts & ACTIVITY_WITH_GROUPS) != 0 && !read_groups(talk, sample)) return NULL;
+    if (sample->groups.items == NULL || !read_ends(talk, sample)) return NULL;
     /* Without the permission, each attempt would add a line to the audit log. */
     bool with_sizes = (parts & ACTIVITY_WITH_SIZES) != 0 && sample->sees_cluster;
     return !with_sizes || read_sizes(talk, sample) ? sample : NULL;

@@ -13,7 +13,7 @@ struct activity_sample {
     const struct metadata_response *metadata;
     struct activity_reading *readings; /* In the order of the metadata's brokers. */
     int64_t start_ms, wall_ms;
-    struct offset_rows ends; /* Of the partitions that groups read or ACTIVITY_LOGS brokers lead. */
+    struct offset_rows ends;    /* Of the partitions that ACTIVITY_LOGS brokers lead. */
     struct topic_usage *usages; /* In the order of the metadata's topics; NULL: no sizes. */
     int64_t ends_ms, sizes_ms;  /* When those were read. */
     struct activity_groups groups;

@@ -1,6 +1,9 @@
 /* group.c - describing a group with the API of its type, and deleting it. See group.h. */
 #include "admin/tasks/group.h"
 
+#include <stdlib.h>
+#include <strings.h>
+
 #include "base/bytes.h"
 #include "gen/consumer_group_describe_request.h"
 #include "gen/consumer_group_describe_response.h"
@@ -14,27 +17,13 @@
 #include "gen/streams_group_describe_request.h"
 #include "gen/streams_group_describe_response.h"
 
-/* 1: described, 0: not of this kind, -1: an error was reported. */
-static int describe_classic(struct talk *talk,
-                            struct talk_destination to,
-                            const char *group,
-                            struct group_description *out)
+/* ---- the responses of the four APIs ---------------------------------------------------------- */
+
+/* Each fills `out` from one group of its response. False: out of memory. */
+
+static bool take_classic(struct talk *talk, const void *group, struct group_description *out)
 {
-    struct view name = view_of_string(group);
-    struct describe_groups_request *ask = talk_new(talk, &wire_describe_groups_request);
-    if (ask == NULL) return -1;
-    ask->groups.items = &name;
-    ask->groups.count = 1;
-    const struct describe_groups_response *answer =
-        talk_ask(talk, to, &(struct talk_question){&wire_describe_groups_request, ask, 6, NULL});
-    if (answer == NULL || answer->groups.count != 1) return -1;
-    const struct describe_groups_response_described_group *found = &answer->groups.items[0];
-    if (found->error_code == KAFKA_GROUP_ID_NOT_FOUND || view_is(found->group_state, "Dead"))
-        return 0;
-    if (found->error_code != KAFKA_NONE) {
-        (void)talk_fail(talk, "could not describe the group", found->error_code);
-        return -1;
-    }
+    const struct describe_groups_response_described_group *found = group;
     *out = (struct group_description){
         .type = VIEW("classic"),
         .state = found->group_state,
@@ -44,8 +33,7 @@ static int describe_classic(struct talk *talk,
         .members =
             talk_get(talk, (size_t)MAX(found->members.count, 0) * sizeof(struct group_member)),
     };
-    if (out->members == NULL) return -1;
-    for (int32_t i = 0; i < found->members.count; i++)
+    for (int32_t i = 0; out->members != NULL && i < found->members.count; i++)
         out->members[out->count++] = (struct group_member){
             .id = found->members.items[i].member_id,
             .instance = found->members.items[i].group_instance_id,
@@ -55,30 +43,10 @@ static int describe_classic(struct talk *talk,
                               ? found->members.items[i].member_assignment
                               : VIEW_NULL,
         };
-    return 1;
+    return out->members != NULL;
 }
 
-/* The response of a group type's describe API. Otherwise NULL, and `*result` is 0 or -1 as above.
- */
-static const void *request_typed(struct talk *talk,
-                                 struct talk_destination to,
-                                 const struct talk_question *question,
-                                 int *result)
-{
-    struct dial_range range = talk_versions(talk, to, question->request);
-    bool served = range.max >= MAX(range.min, question->request->version_min);
-    const void *response = served ? talk_ask(talk, to, question) : NULL;
-    *result = served ? -1 : 0;
-    if (response == NULL || talk_error(question, response) == KAFKA_NONE) return response;
-    int16_t error = talk_error(question, response);
-    if (error == KAFKA_GROUP_ID_NOT_FOUND || error == KAFKA_UNSUPPORTED_VERSION)
-        *result = 0;
-    else
-        (void)talk_fail(talk, "could not describe the group", error);
-    return NULL;
-}
-
-/* The fields that the three responses have in common. */
+/* The fields that the other three responses have in common. */
 #define TYPED_DESCRIPTION(talk, name, of)                                                          \
     ((struct group_description){                                                                   \
         .type = VIEW(name),                                                                        \
@@ -92,60 +60,33 @@ static const void *request_typed(struct talk *talk,
 #define MEMBER_NAMES(of)                                                                           \
     .id = (of)->member_id, .client_id = (of)->client_id, .host = (of)->client_host
 
-static int describe_consumer(struct talk *talk,
-                             struct talk_destination to,
-                             struct view id,
-                             struct group_description *out)
+static bool take_consumer(struct talk *talk, const void *group, struct group_description *out)
 {
-    struct consumer_group_describe_request in = {.group_ids.items = &id, .group_ids.count = 1};
-    int result;
-    const struct consumer_group_describe_response *response = request_typed(
-        talk, to, &(struct talk_question){&wire_consumer_group_describe_request, &in, 1, NULL},
-        &result);
-    if (response == NULL || response->groups.count != 1) return result;
-    const struct consumer_group_describe_response_described_group *found = response->groups.items;
+    const struct consumer_group_describe_response_described_group *found = group;
     *out = TYPED_DESCRIPTION(talk, "consumer", found);
     for (uint32_t i = 0; out->members != NULL && i < out->count; i++) {
         const struct consumer_group_describe_response_member *member = &found->members.items[i];
         out->members[i] = (struct group_member){MEMBER_NAMES(member),
                                                 .instance = member->instance_id, .held = member};
     }
-    return out->members == NULL ? -1 : 1;
+    return out->members != NULL;
 }
 
-static int describe_share(struct talk *talk,
-                          struct talk_destination to,
-                          struct view id,
-                          struct group_description *out)
+static bool take_share(struct talk *talk, const void *group, struct group_description *out)
 {
-    struct share_group_describe_request in = {.group_ids.items = &id, .group_ids.count = 1};
-    int result;
-    const struct share_group_describe_response *response = request_typed(
-        talk, to, &(struct talk_question){&wire_share_group_describe_request, &in, 1, NULL},
-        &result);
-    if (response == NULL || response->groups.count != 1) return result;
-    const struct share_group_describe_response_described_group *found = response->groups.items;
+    const struct share_group_describe_response_described_group *found = group;
     *out = TYPED_DESCRIPTION(talk, "share", found);
     for (uint32_t i = 0; out->members != NULL && i < out->count; i++) {
         const struct share_group_describe_response_member *member = &found->members.items[i];
         out->members[i] = (struct group_member){MEMBER_NAMES(member), .instance = VIEW_NULL,
                                                 .shared = &member->assignment};
     }
-    return out->members == NULL ? -1 : 1;
+    return out->members != NULL;
 }
 
-static int describe_streams(struct talk *talk,
-                            struct talk_destination to,
-                            struct view id,
-                            struct group_description *out)
+static bool take_streams(struct talk *talk, const void *group, struct group_description *out)
 {
-    struct streams_group_describe_request in = {.group_ids.items = &id, .group_ids.count = 1};
-    int result;
-    const struct streams_group_describe_response *response = request_typed(
-        talk, to, &(struct talk_question){&wire_streams_group_describe_request, &in, 1, NULL},
-        &result);
-    if (response == NULL || response->groups.count != 1) return result;
-    const struct streams_group_describe_response_described_group *found = response->groups.items;
+    const struct streams_group_describe_response_described_group *found = group;
     *out = TYPED_DESCRIPTION(talk, "streams", found);
     for (uint32_t i = 0; out->members != NULL && i < out->count; i++) {
         const struct streams_group_describe_response_member *member = &found->members.items[i];
@@ -153,19 +94,158 @@ static int describe_streams(struct talk *talk,
             (struct group_member){MEMBER_NAMES(member), .instance = member->instance_id,
                                   .tasks = &member->assignment, .topology = found->topology};
     }
-    return out->members == NULL ? -1 : 1;
+    return out->members != NULL;
+}
+
+/* ---- describing ------------------------------------------------------------------------------ */
+
+/* One group of a response. */
+struct described {
+    const void *group; /* NULL: the response has no more. */
+    struct view id;
+    int16_t error;
+};
+
+/* Defines NAME_request() and NAME_at() for an API. A classic group that does not exist is "Dead".
+ */
+#define DESCRIBE_API(name, ids)                                                                    \
+    static const void *name##_request(struct talk *talk, struct view *items, uint32_t count)       \
+    {                                                                                              \
+        struct name##_request *request = talk_new(talk, &wire_##name##_request);                   \
+        if (request != NULL) request->ids = (typeof(request->ids)){items, (int32_t)count};         \
+        return request;                                                                            \
+    }                                                                                              \
+    static struct described name##_at(const void *body, int32_t index)                             \
+    {                                                                                              \
+        const struct name##_response *response = body;                                             \
+        if (index >= response->groups.count) return (struct described){0};                         \
+        const struct name##_response_described_group *group = &response->groups.items[index];      \
+        bool dead = group->error_code == KAFKA_NONE && view_is(group->group_state, "Dead");        \
+        return (struct described){group, group->group_id,                                          \
+                                  dead ? (int16_t)KAFKA_GROUP_ID_NOT_FOUND : group->error_code};   \
+    }
+DESCRIBE_API(describe_groups, groups)
+DESCRIBE_API(consumer_group_describe, group_ids)
+DESCRIBE_API(share_group_describe, group_ids)
+DESCRIBE_API(streams_group_describe, group_ids)
+
+static const struct kind {
+    const char *type;
+    const struct wire_message *message;
+    const void *(*request)(struct talk *talk, struct view *ids, uint32_t count);
+    struct described (*at)(const void *response, int32_t index);
+    bool (*take)(struct talk *talk, const void *group, struct group_description *out);
+    int16_t version;
+} kinds[] = {
+#define KIND(type, api, version)                                                                   \
+    {#type, &wire_##api##_request, api##_request, api##_at, take_##type, version}
+    KIND(classic, describe_groups, 6),
+    KIND(consumer, consumer_group_describe, 1),
+    KIND(share, share_group_describe, 1),
+    KIND(streams, streams_group_describe, 1),
+#undef KIND
+};
+
+/* Kafka before 3.8 lists no types, and has only classic groups. */
+static const struct kind *kind_of(struct view type)
+{
+    for (const struct kind *kind = kinds; kind < kinds + ARRAY_SIZE(kinds); kind++)
+        if (type.size == strlen(kind->type) &&
+            strncasecmp((const char *)type.data, kind->type, type.size) == 0)
+            return kind;
+    return kinds;
+}
+
+/* 1: described, 0: not of this kind, -1: an error was reported. */
+static int describe(struct talk *talk,
+                    const struct kind *kind,
+                    struct view id,
+                    struct group_description *out)
+{
+    if (kind != kinds) {
+        struct dial_range range = talk_versions(talk, TALK_GROUP(id), kind->message);
+        if (range.max < MAX(range.min, kind->message->version_min)) return 0;
+    }
+    struct talk_question question = {kind->message, kind->request(talk, &id, 1), kind->version,
+                                     NULL};
+    const void *response = question.body == NULL ? NULL : talk_ask(talk, TALK_GROUP(id), &question);
+    if (response == NULL) return -1;
+    struct described found = kind->at(response, 0);
+    if (found.group == NULL) found.error = KAFKA_UNKNOWN_SERVER_ERROR;
+    if (found.error == KAFKA_NONE) return kind->take(talk, found.group, out) ? 1 : -1;
+    if (found.error == KAFKA_GROUP_ID_NOT_FOUND ||
+        (kind != kinds && found.error == KAFKA_UNSUPPORTED_VERSION))
+        return 0;
+    (void)talk_fail(talk, "could not describe the group", found.error);
+    return -1;
 }
 
 bool group_load(struct talk *talk, const char *group, struct group_description *out)
 {
-    struct talk_destination to = TALK_GROUP(view_of_string(group));
-    int found = describe_classic(talk, to, group, out);
-    if (found == 0) found = describe_consumer(talk, to, view_of_string(group), out);
-    if (found == 0) found = describe_share(talk, to, view_of_string(group), out);
-    if (found == 0) found = describe_streams(talk, to, view_of_string(group), out);
+    struct view id = view_of_string(group);
+    int found = 0;
+    for (size_t i = 0; i < ARRAY_SIZE(kinds) && found == 0; i++)
+        found = describe(talk, &kinds[i], id, out);
     if (found == 0) talk_report(talk, TALK_ERROR, "consumer group \"%s\" does not exist", group);
-    out->coordinator = talk_route(talk, to);
+    if (found < 0) out->count = 0;
+    out->id = id;
+    out->coordinator = talk_route(talk, TALK_GROUP(id));
     return found > 0;
+}
+
+static int compare_id(const void *id, const void *group)
+{
+    return view_compare(*(const struct view *)id, (*(struct group_description *const *)group)->id);
+}
+
+/* Each group has its own. */
+static int16_t no_error(const void *response)
+{
+    return KAFKA_NONE;
+}
+
+static void describe_kind(struct talk *talk,
+                          const struct kind *kind,
+                          struct group_description **groups,
+                          int16_t *errors,
+                          uint32_t count)
+{
+    struct view *ids = talk_get(talk, count * sizeof(*ids));
+    int32_t coordinator = groups[0]->coordinator;
+    uint32_t wanted = 0;
+    for (uint32_t i = 0; ids != NULL && i < count; i++)
+        if (kind_of(groups[i]->type) == kind) ids[wanted++] = groups[i]->id;
+    const void *request = wanted == 0 ? NULL : kind->request(talk, ids, wanted);
+    if (request == NULL) return;
+    struct talk_call call = {
+        .to = TALK_BROKER(coordinator),
+        .question = {kind->message, request, kind->version, no_error}
+    };
+    const void *response = talk_try_call(talk, &call);
+    struct described found;
+    for (int32_t i = 0; response != NULL && (found = kind->at(response, i)).group != NULL; i++) {
+        struct group_description **group =
+            bsearch(&found.id, groups, count, sizeof(struct group_description *), compare_id);
+        struct group_description taken;
+        if (group == NULL || (found.error == KAFKA_NONE && !kind->take(talk, found.group, &taken)))
+            continue;
+        errors[group - groups] = found.error;
+        if (found.error != KAFKA_NONE) continue;
+        taken.id = (*group)->id;
+        taken.coordinator = coordinator;
+        **group = taken;
+    }
+}
+
+void group_describe_many(struct talk *talk,
+                         struct group_description **groups,
+                         int16_t *errors,
+                         uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        errors[i] = KAFKA_NETWORK_EXCEPTION;
+    for (size_t i = 0; i < ARRAY_SIZE(kinds) && count > 0; i++)
+        describe_kind(talk, &kinds[i], groups, errors, count);
 }
 
 bool group_request_deletion(struct talk *talk, const char *group, int16_t *error)

@@ -165,15 +165,23 @@ void topic_usage_growth(struct talk *talk, struct topic_usage *usages, size_t co
     }
 }
 
+struct chosen_topics {
+    struct topic_usage *usages;
+    size_t count;
+};
+
+static bool is_chosen(const void *context, struct view topic)
+{
+    const struct chosen_topics *chosen = context;
+    return bsearch(&topic, chosen->usages, chosen->count, sizeof(*chosen->usages), compare_name) !=
+           NULL;
+}
+
 static bool add_consumer(struct talk *talk,
-                         struct view id,
+                         struct group_description group,
                          struct topic_usage *usages,
                          size_t count)
 {
-    struct group_description group;
-    const char *name = group_name(talk, id);
-    if (name == NULL || !group_load(talk, name, &group) || !group_load_offsets(talk, name, &group))
-        return false;
     bool complete = true;
     for (uint32_t first = 0, end = 0; first < group.offsets.count; first = end) {
         struct view topic = group.offsets.items[first].topic;
@@ -184,7 +192,7 @@ static bool add_consumer(struct talk *talk,
         struct offset_rows rows = {.items = group.offsets.items + first, .count = end - first};
         struct topic_consumer *consumer = talk_get(talk, sizeof(*consumer));
         if (consumer == NULL) return false;
-        *consumer = (struct topic_consumer){usage->consumers, id,          group.type,
+        *consumer = (struct topic_consumer){usage->consumers, group.id,    group.type,
                                             group.state,      group.count, group_total_lag(&rows)};
         usage->consumers = consumer;
         complete = offsets_report(talk, &rows) && complete;
@@ -196,7 +204,11 @@ bool topic_usage_consumers(struct talk *talk, struct topic_usage *usages, size_t
 {
     struct group_list groups;
     bool complete = group_list(talk, &groups);
+    complete = group_load_many(talk, groups.groups, groups.count, false) && complete;
+    for (size_t i = 0; i < groups.count; i++)
+        group_keep_topics(&groups.groups[i], is_chosen, &(struct chosen_topics){usages, count});
+    if (!group_load_ages(talk, groups.groups, groups.count, GROUP_NO_AGES)) return false;
     for (size_t i = groups.count; i-- > 0;)
-        complete = add_consumer(talk, groups.items[i].group_id, usages, count) && complete;
+        complete = add_consumer(talk, groups.groups[i], usages, count) && complete;
     return complete;
 }

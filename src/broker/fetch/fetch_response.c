@@ -6,6 +6,7 @@
 #include "broker/activity/meter.h"
 #include "broker/fetch/fetch.h"
 #include "broker/fetch/fetch_old.h"
+#include "broker/fetch/throttled.h"
 #include "broker/quota/quotas.h"
 #include "broker/response_memory.h"
 #include "gen/tags/fetch_unsent.h"
@@ -248,6 +249,7 @@ static bool charge(struct fetch *fetch, struct fetch_response *response)
         count_traffic(fetch, response);
         return true;
     }
+    throttled_note(fetch->node, request);
     response->responses.count = 0;
     if (fetch->session != NULL && fetch->full) {
         fetch->session->closed = true;

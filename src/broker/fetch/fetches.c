@@ -2,6 +2,8 @@
 #include "broker/fetch/fetches.h"
 
 #include "broker/fetch/fetch.h"
+#include "broker/fetch/throttled.h"
+#include "broker/fetch/time_cache.h"
 
 struct fetches *fetches_new(struct node *node)
 {
@@ -22,6 +24,8 @@ void fetches_free(struct node *node, struct fetches *fetches)
     assert(list_empty(&fetches->due));
     assert(list_empty(&fetches->slices));
     fetch_cache_free(&fetches->cache);
+    time_cache_free(node->mem, fetches->times);
+    throttled_free(node->mem, fetches->throttled);
     mem_put(node->mem, fetches, sizeof(*fetches));
 }
 

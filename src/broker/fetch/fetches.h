@@ -16,6 +16,8 @@ struct fetches {
     struct setting_number max_bytes; /* fetch.max.bytes */
     bool rack_aware;                 /* replica.selector.class */
     struct list due;                 /* Parked fetches whose partitions have changed. */
+    struct time_cache *times;        /* Both are NULL until they are needed. */
+    struct throttled *throttled;
     /* When each follower last sent this shard a Fetch, on the monotonic clock; 0: never. The index
      * is its id modulo the size. The first shard reads those of all shards. */
     _Atomic int64_t follower_fetch_ms[FETCHES_FOLLOWER_SLOTS];

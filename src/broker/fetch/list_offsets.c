@@ -5,6 +5,7 @@
  * partition, the remote part is searched too.
  */
 #include "broker/broker.h"
+#include "broker/fetch/list_times.h"
 #include "broker/replica/replica.h"
 #include "broker/replica/replica_request.h"
 #include "broker/security/auth.h"
@@ -36,7 +37,8 @@ struct listed {
     bool climbing;    /* See listed_remote_max(). */
     bool queried;
     int64_t timestamp;
-    int32_t old_max; /* Version 0: how many offsets are wanted. */
+    int32_t old_max;          /* Version 0: how many offsets are wanted. */
+    struct list_times *times; /* NULL unless the request asks for them. */
     struct list_offsets_response_list_offsets_partition_response *out;
 };
 
@@ -312,6 +314,11 @@ static enum replica_step listed_step(struct replica_item *base)
         listed_old(item);
         return REPLICA_STEP_DONE;
     }
+    if (item->times != NULL) {
+        enum replica_step next = list_times_step(item->times, base, &item->out->tags);
+        if (next != REPLICA_STEP_DONE) return next;
+        item->times = NULL;
+    }
     switch (item->timestamp) {
     case OFFSET_LATEST:
         item->out->offset = listed_end(item);
@@ -404,6 +411,9 @@ static int16_t listed_locate(struct replica_item *base,
     if (error != KAFKA_NONE) return error;
     const struct image_topic *known = image_topic(node->image, topic->in->name);
     if (known == NULL) return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    if (in->tags.size > 0 && in->timestamp == OFFSET_EARLIEST)
+        item->times =
+            list_times_new(request, in->tags, request->arrived_ms + remote_timeout_ms(request));
     error = replica_leader(node, known, in->partition_index, in->current_leader_epoch, out);
     bool follower = error == KAFKA_NOT_LEADER_OR_FOLLOWER && *out != NULL &&
                     partition_role((*out)->state) == PARTITION_FOLLOWER;

@@ -9,11 +9,12 @@ static void count_problem(struct problem_sink *sink, const struct problem_report
     container_of(sink, struct scrape, problem_sink)->problems[problem_find(report->name)]++;
 }
 
-struct scrape *scrape_new(void)
+struct scrape *scrape_new(bool with_lag)
 {
     struct scrape *scrape = calloc(1, sizeof(*scrape));
     if (scrape == NULL) return NULL;
     scrape->references = 1;
+    scrape->with_lag = with_lag;
     scrape->problem_sink.add = count_problem;
     memory_init(&scrape->mem, 0);
     arena_init(&scrape->arena, &scrape->mem, SIZE_MAX / 2);
@@ -59,7 +60,7 @@ struct scrape_partition *scrape_partition(struct scrape *scrape, struct view top
     if (partition != NULL && partition->topic == NULL) {
         partition->topic = owner;
         partition->index = index;
-        partition->high_watermark = -1;
+        partition->high_watermark = partition->log_start = -1;
     }
     return partition;
 }
@@ -103,6 +104,7 @@ enum scrape_status scrape_step(struct scrape *scrape, struct shard *shard)
     } else if (scrape->opening_until_ms != 0) {
         status = SCRAPE_WAITING;
     }
+    scrape->wall_ms = io_wall_ms(scrape->node->io);
     scrape->node = NULL;
     scrape->done = status == SCRAPE_DONE;
     return status;

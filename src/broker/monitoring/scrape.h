@@ -18,8 +18,8 @@ enum scrape_status {
     SCRAPE_DONE,
 };
 
-/* NULL: out of memory. */
-MUST_USE struct scrape *scrape_new(void);
+/* Only scrape_print() needs `with_lag`, for which other brokers are asked. NULL: out of memory. */
+MUST_USE struct scrape *scrape_new(bool with_lag);
 
 /* Any thread. Requests in flight keep it alive until they end. NULL is ignored. */
 void scrape_release(struct scrape *scrape);

@@ -6,6 +6,10 @@
 #include "broker/share/share.h"
 #include "core/group/group_history.h"
 #include "core/group/group_scan.h"
+#include "core/group_dispatch/group_assigned.h"
+#include "core/record_times.h"
+#include "core/restore.h"
+#include "gen/tags/record_times.h"
 
 static struct scrape_lag *lag_of(struct scrape *scrape,
                                  struct map *lags,
@@ -25,42 +29,43 @@ static void lag_add(struct scrape_lag *lag, int64_t records)
     if (records > 0) lag->records += MIN(records, INT64_MAX - lag->records);
 }
 
-static void want_high_watermark(struct scrape *scrape, struct scrape_partition *partition)
+/* Of the group whose offsets are being read. `offset` is -1 if it has none for the partition. */
+static void add_position(struct scrape *scrape, struct view topic, int32_t index, int64_t offset)
 {
-    struct scrape_topic *topic = partition->topic;
-    if (partition->wanted) return;
-    if (topic->wanted == NULL) {
-        topic->next_wanted = scrape->wanted;
-        scrape->wanted = topic;
-    }
-    partition->wanted = true;
-    partition->next_wanted = topic->wanted;
-    topic->wanted = partition;
-}
-
-static void visit_offset(void *context, struct map_node *entry)
-{
-    struct scrape *scrape = context;
-    struct group_scanned_offset committed;
+    const struct image_topic *known = image_topic(scrape->node->image, topic);
     scrape->items++;
-    if (!group_scan_offset(entry, &committed) || committed.offset < 0) return;
-    const struct image_topic *known = image_topic(scrape->node->image, committed.topic);
-    if (known == NULL || image_partition(known, committed.partition) == NULL) return;
-    struct scrape_partition *partition =
-        scrape_partition(scrape, committed.topic, committed.partition);
+    if (known == NULL || image_partition(known, index) == NULL) return;
+    struct scrape_partition *partition = scrape_partition(scrape, topic, index);
     if (partition == NULL || partition->last_group == scrape->unread) return;
     partition->last_group = scrape->unread;
     struct scrape_lag *lag = lag_of(scrape, &scrape->lags, scrape->unread, partition->topic);
     if (lag == NULL) return;
-    if (partition->high_watermark >= 0) {
-        lag_add(lag, partition->high_watermark - committed.offset);
-        return;
-    }
+    lag->has_commit |= offset >= 0;
+    lag->uncommitted += offset < 0;
+    if (partition->high_watermark >= 0 && offset >= partition->high_watermark) return;
     struct scrape_commit *commit = arena_take(&scrape->arena, sizeof(*commit));
     if (commit == NULL) return;
-    *commit = (struct scrape_commit){scrape->commits, lag, partition, committed.offset};
-    scrape->commits = commit;
-    want_high_watermark(scrape, partition);
+    *commit = (struct scrape_commit){partition->commits, lag, offset};
+    if (partition->commits == NULL) {
+        partition->next_lagging = scrape->lagging;
+        scrape->lagging = partition;
+        if (partition->high_watermark < 0) scrape_want(scrape, partition);
+    }
+    partition->commits = commit;
+}
+
+static void visit_offset(void *scrape, struct map_node *entry)
+{
+    struct group_scanned_offset committed;
+    if (group_scan_offset(entry, &committed) && committed.offset >= 0)
+        add_position(scrape, committed.topic, committed.partition, committed.offset);
+    else
+        ((struct scrape *)scrape)->items++;
+}
+
+static void visit_assigned(void *scrape, struct view topic, int32_t partition)
+{
+    add_position(scrape, topic, partition, -1);
 }
 
 /* The groups of the current partition of __consumer_offsets; NULL unless it is active. */
@@ -87,6 +92,7 @@ static void visit_group(void *context, struct map_node *entry)
     if (group->state == NULL) return;
     group->state->count++;
     group->members = found.member_count;
+    if (!scrape->with_lag) return;
     group->next_unread = scrape->unread;
     scrape->unread = group;
 }
@@ -111,7 +117,10 @@ static bool read_offsets(struct scrape *scrape)
     struct view id = scrape->unread->node.key;
     if (group_coordinator_find(scrape->node, id, &part) == KAFKA_NONE)
         offsets = group_scan_offsets(group_coordinator_groups(part), id);
-    if (scrape_sweep(scrape, offsets, visit_offset)) scrape->unread = scrape->unread->next_unread;
+    if (!scrape_sweep(scrape, offsets, visit_offset)) return true;
+    if (offsets != NULL)
+        group_assigned_each(group_coordinator_groups(part), id, visit_assigned, scrape);
+    scrape->unread = scrape->unread->next_unread;
     return true;
 }
 
@@ -131,7 +140,9 @@ static void visit_share(void *context, struct view id, struct uuid topic_id, int
     struct scrape_group *group = scrape_entry(scrape, &scrape->groups, id, sizeof(*group));
     if (topic == NULL || group == NULL) return;
     struct scrape_lag *lag = lag_of(scrape, &scrape->share_lags, group, topic);
-    if (lag != NULL) lag_add(lag, records);
+    if (lag == NULL) return;
+    lag->has_commit = true;
+    lag_add(lag, records);
 }
 
 bool scrape_shares(struct scrape *scrape)
@@ -140,17 +151,44 @@ bool scrape_shares(struct scrape *scrape)
     return true;
 }
 
+static void add_commits(const struct scrape *scrape, const struct scrape_partition *partition)
+{
+    struct reader times = reader_of(partition->times);
+    int64_t last_offset = -1, age_ms = -1;
+    for (const struct scrape_commit *at = partition->commits; at != NULL; at = at->next) {
+        struct scrape_lag *lag = at->lag;
+        struct record_time time;
+        if (partition->high_watermark < 0) {
+            lag->unknown |= at->offset >= 0;
+            lag->age_unknown = true;
+        }
+        if (!scrape_is_behind(partition, at)) continue;
+        if (scrape_has_own_time(at, &last_offset))
+            age_ms = record_time_next(&times, &time)
+                         ? record_times_age_ms(time.timestamp_ms, scrape->wall_ms)
+                         : -1;
+        lag->age_unknown |= age_ms < 0;
+        lag->age_ms = MAX(lag->age_ms, age_ms);
+        if (at->offset < 0) continue;
+        int64_t expired = MAX(partition->log_start - at->offset, 0);
+        lag->expired += MIN(expired, INT64_MAX - lag->expired);
+        lag_add(lag, partition->high_watermark - at->offset - expired);
+    }
+}
+
 void scrape_groups_finish(struct scrape *scrape)
 {
-    for (const struct scrape_commit *at = scrape->commits; at != NULL; at = at->next) {
-        if (at->partition->high_watermark < 0)
-            at->lag->unknown = true;
-        else
-            lag_add(at->lag, at->partition->high_watermark - at->offset);
-    }
+    for (const struct scrape_partition *at = scrape->lagging; at != NULL; at = at->next_lagging)
+        add_commits(scrape, at);
     map_foreach (entry, &scrape->lags) {
-        const struct scrape_lag *lag = container_of(entry, struct scrape_lag, node);
+        struct scrape_lag *lag = container_of(entry, struct scrape_lag, node);
         scrape_add(scrape, COLLECTED_GROUP_LAG_UNKNOWN, lag->unknown);
         scrape_max(scrape, COLLECTED_GROUP_LAG_MAX, (double)lag->records);
+        if (view_is(lag->group->node.key, MIRROR_GROUP)) { /* Its offsets are checkpoints. */
+            lag->age_unknown = true;
+            lag->expired = 0;
+        } else {
+            scrape_max(scrape, COLLECTED_GROUP_LAG_MAX_SECONDS, (double)lag->age_ms / 1e3);
+        }
     }
 }

@@ -41,13 +41,15 @@ struct scrape_partition {
     struct map_node node;
     struct scrape_topic *topic;
     int32_t index;
-    bool counted, wanted, size_known;
+    bool counted, size_known;
     bool at_min_isr, under_min_isr; /* As in Kafka, these three are 0 */
     uint16_t replica_count;         /* unless this broker leads it. */
     uint64_t size_bytes;
-    int64_t high_watermark;                /* -1: unknown. */
+    int64_t high_watermark, log_start;     /* -1: unknown. */
+    struct scrape_commit *commits;         /* Those that may be behind, */
+    struct view times;                     /* and the leader's RecordTimes for them. */
     const struct scrape_group *last_group; /* A sweep may visit an offset twice. */
-    struct scrape_partition *next_wanted, *next_opening;
+    struct scrape_partition *next_wanted, *next_opening, *next_lagging;
 };
 
 /* The groups of one type and state. */
@@ -67,17 +69,35 @@ struct scrape_lag {
     struct map_node node;
     struct scrape_group *group;
     struct scrape_topic *topic;
-    int64_t records;
-    bool unknown;
+    int64_t records, expired, age_ms;
+    uint32_t uncommitted; /* Partitions. */
+    bool has_commit, unknown, age_unknown;
 };
 
-/* A committed offset whose partition's high watermark was not known when it was read. */
+/* Where a group is in a partition, unless that was known to be the high watermark. */
 struct scrape_commit {
-    struct scrape_commit *next;
+    struct scrape_commit *next; /* Of the partition. */
     struct scrape_lag *lag;
-    struct scrape_partition *partition;
-    int64_t offset;
+    int64_t offset; /* -1: a member holds the partition, and has committed nothing. */
 };
+
+static inline bool scrape_is_behind(const struct scrape_partition *partition,
+                                    const struct scrape_commit *commit)
+{
+    return MAX(commit->offset, 0) < partition->high_watermark;
+}
+
+/* For a walk over the commits that are behind: adjacent ones with the same offset share an element
+ * of RecordTimes. `last_offset` starts as -1. */
+static inline bool scrape_has_own_time(const struct scrape_commit *commit, int64_t *last_offset)
+{
+    int64_t before = *last_offset;
+    *last_offset = MAX(commit->offset, 0);
+    return *last_offset != before;
+}
+
+/* The lag needs two rounds of ListOffsets requests. */
+enum scrape_round { SCRAPE_HIGH_WATERMARKS, SCRAPE_TIMES, SCRAPE_ROUNDS };
 
 /* The requests of one row of net/latency.h, over all shards. */
 struct scrape_requests {
@@ -107,16 +127,20 @@ struct scrape {
     struct scrape_group *unread;      /* Groups of this shard whose offsets are still to be read. */
 
     /* ListOffsets requests; for the first shard. */
+    bool with_lag;
+    enum scrape_round round;
+    struct scrape_partition *lagging; /* Those with `commits`, */
+    struct scrape_partition *unasked; /* and the rest of them in SCRAPE_TIMES. */
     struct scrape_topic *wanted;
-    uint32_t calls;
+    uint32_t calls[SCRAPE_ROUNDS];
     int64_t deadline_ms;
-    bool done; /* Late responses are ignored. */
+    int64_t wall_ms; /* When it was done. */
+    bool done;       /* Late responses are ignored. */
 
     /* The results. */
     double values[COLLECTED_COUNT]; /* Of the metrics without labels. */
     struct replicas_figures replicas;
     struct map topics, partitions, groups, states, lags, share_lags;
-    struct scrape_commit *commits;
     struct scrape_requests *requests[LATENCY_APIS]; /* NULL: none. Fetch includes all fetches, */
     struct scrape_requests *consumer_fetches;       /* and these are not from replicas. */
     struct histogram syncs;
@@ -131,6 +155,7 @@ struct scrape {
     struct listener_certificate certificates[TLS_TABLE_MAX];
     uint32_t certificate_count;
     struct disk_report disks[LOG_DIRS_MAX];
+    struct io_space spaces[LOG_DIRS_MAX]; /* Zero: unknown. */
     uint32_t disk_count;
     struct scrape_listener listeners[NODE_LISTENERS_MAX];
     uint32_t listener_count;
@@ -179,8 +204,11 @@ bool scrape_replicas(struct scrape *scrape);
 bool scrape_groups(struct scrape *scrape);
 bool scrape_shares(struct scrape *scrape); /* One step, O(loaded share partitions). */
 
-/* The last phase, on the first shard: get the missing high watermarks from their leaders. */
+/* The last phase, on the first shard: ask the leaders for what the lag needs. */
 enum scrape_status scrape_leaders(struct scrape *scrape);
+
+/* Its leader is to be asked in the current round. */
+void scrape_want(struct scrape *scrape, struct scrape_partition *partition);
 
 /* The series of COLLECTED_LISTENER_CONNECTIONS under this name. */
 void scrape_put_listeners(const struct scrape *scrape, const char *name, struct out *out);

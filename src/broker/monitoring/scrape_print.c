@@ -155,6 +155,13 @@ static int by_lag(const void *a, const void *b)
     return order != 0 ? order : view_compare(left->topic->node.key, right->topic->node.key);
 }
 
+static int by_age(const void *a, const void *b)
+{
+    const struct scrape_lag *left = *(const void *const *)a, *right = *(const void *const *)b;
+    if (left->age_ms != right->age_ms) return left->age_ms > right->age_ms ? -1 : 1;
+    return by_lag(a, b);
+}
+
 static bool topic_is_local(const void *entry)
 {
     const struct scrape_topic *topic = entry;
@@ -168,7 +175,23 @@ static bool group_is_local(const void *entry)
 
 static bool lag_is_known(const void *entry)
 {
-    return !((const struct scrape_lag *)entry)->unknown;
+    const struct scrape_lag *lag = entry;
+    return lag->has_commit && !lag->unknown;
+}
+
+static bool age_is_known(const void *entry)
+{
+    return !((const struct scrape_lag *)entry)->age_unknown;
+}
+
+static bool has_expired(const void *entry)
+{
+    return ((const struct scrape_lag *)entry)->expired > 0;
+}
+
+static bool has_uncommitted(const void *entry)
+{
+    return ((const struct scrape_lag *)entry)->uncommitted > 0;
 }
 
 /* ---- families -------------------------------------------------------------------------------- */
@@ -224,14 +247,36 @@ static void put_lags(struct scrape *scrape,
                      enum collected metric,
                      struct out *out)
 {
-    struct scrape_selection lags =
-        select_entries(scrape, map, (struct selector){lag_is_known, by_lag, LAGS_MAX});
+    struct selector selector = {lag_is_known, by_lag, LAGS_MAX};
+    if (metric == COLLECTED_GROUP_LAG_SECONDS)
+        selector = (struct selector){age_is_known, by_age, LAGS_MAX};
+    if (metric == COLLECTED_GROUP_EXPIRED_RECORDS) selector.eligible = has_expired;
+    if (metric == COLLECTED_GROUP_UNCOMMITTED_PARTITIONS) selector.eligible = has_uncommitted;
+    struct scrape_selection lags = select_entries(scrape, map, selector);
     const char *name = put_family(out, metric);
     for (uint32_t i = 0; i < lags.count; i++) {
         const struct scrape_lag *lag = lags.entries[i];
         put_series(out, name, "group", lag->group->node.key, GROUP_LABEL_BYTES);
         broker_put_label(out, "topic", lag->topic->node.key);
-        out_format(out, "} %" PRId64 "\n", lag->records);
+        if (metric == COLLECTED_GROUP_LAG_SECONDS)
+            out_format(out, "} %.3f\n", (double)lag->age_ms / 1e3);
+        else if (metric == COLLECTED_GROUP_UNCOMMITTED_PARTITIONS)
+            out_format(out, "} %u\n", lag->uncommitted);
+        else
+            out_format(out, "} %" PRId64 "\n",
+                       metric == COLLECTED_GROUP_EXPIRED_RECORDS ? lag->expired : lag->records);
+    }
+}
+
+static void put_spaces(const struct scrape *scrape, enum collected metric, struct out *out)
+{
+    const char *name = put_family(out, metric);
+    for (uint32_t i = 0; i < scrape->disk_count; i++) {
+        struct io_space space = scrape->spaces[i];
+        if (space.total_bytes == 0) continue;
+        put_series(out, name, "directory", scrape->disks[i].path, GROUP_LABEL_BYTES);
+        out_format(out, "} %" PRIu64 "\n",
+                   metric == COLLECTED_LOG_DIR_FREE_BYTES ? space.free_bytes : space.total_bytes);
     }
 }
 
@@ -326,9 +371,15 @@ bool scrape_print(struct scrape *scrape, bool restricted, struct out *out)
     put_event_loops(scrape, out);
     put_topics(scrape, restricted ? NULL : &scrape->topics, out);
     put_members(scrape, restricted ? NULL : &scrape->groups, out);
-    put_lags(scrape, restricted ? NULL : &scrape->lags, COLLECTED_GROUP_LAG, out);
+    const struct map *lags = restricted ? NULL : &scrape->lags;
+    put_lags(scrape, lags, COLLECTED_GROUP_LAG, out);
+    put_lags(scrape, lags, COLLECTED_GROUP_LAG_SECONDS, out);
+    put_lags(scrape, lags, COLLECTED_GROUP_EXPIRED_RECORDS, out);
+    put_lags(scrape, lags, COLLECTED_GROUP_UNCOMMITTED_PARTITIONS, out);
     put_lags(scrape, restricted ? NULL : &scrape->share_lags, COLLECTED_SHARE_GROUP_LAG, out);
     put_disks(scrape, out);
+    put_spaces(scrape, COLLECTED_LOG_DIR_FREE_BYTES, out);
+    put_spaces(scrape, COLLECTED_LOG_DIR_SIZE_BYTES, out);
     put_problems(scrape, out);
     put_removals(scrape, out);
     put_rounds(scrape, out);

@@ -206,6 +206,12 @@ static void collect_disks(struct scrape *scrape, const struct node *node)
     for (uint32_t i = 0; i < scrape->disk_count; i++) {
         scrape->disks[i] = disks_report(node, i);
         scrape->disks[i].path = arena_copy(&scrape->arena, scrape->disks[i].path);
+        struct log_dir_info info;
+        logs_dir_info(node->logs, i, &info);
+        /* On a hung disk, the call might hang too. */
+        if (info.error != 0 || scrape->disks[i].symptom == DISK_HUNG ||
+            io_disk_space(node->io, info.path, &scrape->spaces[i]) != 0)
+            scrape->spaces[i] = (struct io_space){0};
     }
 }
 

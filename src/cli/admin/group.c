@@ -3,51 +3,63 @@
 #include "cli/client/talk_open.h"
 #include "text/json_writer.h"
 #include "text/table.h"
+#include "text/view_text.h"
 
 /* ---- list ------------------------------------------------------------------------------------ */
 
-/* `lag` is -1 if it is unknown or was not asked for. */
+static struct view lag_text(char cell[TABLE_CELL_BYTES], const struct group_description *d)
+{
+    struct group_lag lag = group_total_lag(&d->offsets);
+    double seconds = group_lag_seconds(group_oldest(d));
+    if (d->owners == NULL || lag.unknown > 0) return VIEW("lag unknown");
+    if (d->offsets.count == 0) return VIEW("no offsets");
+    struct view age = seconds > 0 ? TABLE_CELL(", %.0f s", seconds) : VIEW_EMPTY;
+    struct view expired =
+        lag.expired > 0 ? TABLE_CELL(", %lld expired unread", (long long)lag.expired) : VIEW_EMPTY;
+    return table_format(cell, "%s %lld%.*s%.*s",
+                        lag.never_committed ? "no commit, lag up to" : "lag",
+                        (long long)(lag.never_committed ? lag.waiting : lag.records), VIEW_ARG(age),
+                        VIEW_ARG(expired));
+}
+
+/* `d` is NULL if the lag was not asked for. */
 static void list_print(struct cli *cli,
                        const struct list_groups_response_listed_group *group,
-                       int64_t lag)
+                       const struct group_description *d)
 {
     static const struct table_column columns[] = {TABLE_LEFT("", 0), TABLE_LEFT("", 41),
                                                   TABLE_LEFT("", 52), TABLE_LEFT("", 73)};
-    struct view lag_cell = lag < 0 ? VIEW("lag unknown") : TABLE_CELL("lag %lld", (long long)lag);
-    if (cli_has(cli, "json"))
-        JSON_LINE(&cli->out, JSON_STRING("group", group->group_id),
-                  JSON_STRING("type", group->group_type),
-                  JSON_STRING("protocolType", group->protocol_type),
-                  JSON_STRING("state", group->group_state),
-                  JSON_IF(lag >= 0, JSON_INT("totalLag", lag)));
-    else
+    char cell[TABLE_CELL_BYTES];
+    struct json_writer w = {.out = &cli->out};
+    if (!cli_has(cli, "json")) {
         TABLE_ROW(&cli->out, columns, group->group_id, group->group_type, group->group_state,
-                  cli_has(cli, "lag") ? lag_cell : VIEW_EMPTY);
-}
-
-/* -1: an error was printed. */
-static int64_t total_lag(struct talk *talk, struct view id)
-{
-    struct group_description description;
-    const char *name = group_name(talk, id);
-    if (name == NULL || !group_load(talk, name, &description) ||
-        !group_load_offsets(talk, name, &description))
-        return -1;
-    (void)offsets_report(talk, &description.offsets);
-    struct group_lag lag = group_total_lag(&description.offsets);
-    return lag.unknown == 0 ? lag.records : -1;
+                  d != NULL ? lag_text(cell, d) : VIEW_EMPTY);
+        return;
+    }
+    JSON_PUT(&w, JSON_OBJECT(NULL), JSON_STRING("group", group->group_id),
+             JSON_STRING("type", group->group_type),
+             JSON_STRING("protocolType", group->protocol_type),
+             JSON_STRING("state", group->group_state));
+    if (d != NULL) group_put_totals(&w, d);
+    json_writer_end_line(&w);
 }
 
 static int list(struct talk *talk)
 {
-    struct group_list groups;
-    bool complete = group_list(talk, &groups), with_lag = cli_has(talk->cli, "lag");
-    for (size_t i = 0; i < groups.count; i++) {
-        int64_t lag = with_lag ? total_lag(talk, groups.items[i].group_id) : -1;
-        complete = complete && (!with_lag || lag >= 0);
-        list_print(talk->cli, &groups.items[i], lag);
+    struct group_list list;
+    bool complete = group_list(talk, &list);
+    bool with_lag = cli_has(talk->cli, "lag") && list.count > 0;
+    if (with_lag) {
+        complete = group_load_many(talk, list.groups, list.count, false) && complete;
+        if (!group_load_ages(talk, list.groups, list.count, GROUP_AGES)) return CLI_FAILED;
     }
-    if (complete && groups.count == 0 && !cli_has(talk->cli, "json"))
+    for (size_t i = 0; i < list.count; i++) {
+        struct group_description *d = with_lag ? &list.groups[i] : NULL;
+        if (with_lag && !offsets_report(talk, &d->offsets))
+            complete = complete && group_total_lag(&d->offsets).unknown == 0;
+        list_print(talk->cli, &list.items[i], d);
+    }
+    if (complete && list.count == 0 && !cli_has(talk->cli, "json"))
         fputs("no groups\n", talk->cli->errors);
     return complete ? CLI_OK : CLI_FAILED;
 }
@@ -95,7 +107,7 @@ static int run_delete(struct cli *cli)
 static const struct cli_option options[] = {TALK_OPTIONS, CLI_OPTIONS_END};
 
 static const struct cli_option list_options[] = {
-    CLI_FLAG("lag", 0, "Show each group's total lag."),
+    CLI_FLAG("lag", 0, "Show each group's lag, in records and in seconds."),
     TALK_OPTIONS,
     CLI_OPTIONS_END,
 };

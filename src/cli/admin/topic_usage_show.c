@@ -36,7 +36,8 @@ static void put_json(struct out *out, const struct topic_usage *usage, bool comp
     for (const struct topic_consumer *group = usage->consumers; group != NULL; group = group->next)
         JSON_ELEMENT(&w, JSON_STRING("group", group->group), JSON_STRING("type", group->type),
                      JSON_STRING("state", group->state), JSON_UINT("members", group->members),
-                     JSON_IF(group->lag.unknown == 0, JSON_INT("lag", group->lag.records)));
+                     JSON_IF(group->lag.unknown == 0 && !group->lag.never_committed,
+                             JSON_INT("lag", group->lag.records)));
     json_writer_end_line(&w);
 }
 
@@ -61,9 +62,12 @@ static void put_text(struct out *out, const struct topic_usage *usage, bool comp
         out_literal(out, group->group);
         out_text(out, ": ");
         out_escaped(out, group->state);
-        out_format(out, ", %u member%s, lag %s%lld\n", group->members,
-                   group->members == 1 ? "" : "s", group->lag.unknown > 0 ? "at least " : "",
-                   (long long)group->lag.records);
+        out_format(out, ", %u member%s, ", group->members, group->members == 1 ? "" : "s");
+        if (group->lag.never_committed)
+            out_format(out, "no commit, lag up to %lld\n", (long long)group->lag.waiting);
+        else
+            out_format(out, "lag %s%lld\n", group->lag.unknown > 0 ? "at least " : "",
+                       (long long)group->lag.records);
     }
 }
 

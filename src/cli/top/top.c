@@ -273,8 +273,8 @@ const struct cli_command command_top = {
     .name = "top",
     .summary = "watch the load by broker, topic, partition and client",
     .arguments = "[--sort ORDER] [--json] [--count N] [-b HOST:PORT]",
-    .about = "Shows bytes, records, requests, CPU and throttling per second, and the groups whose "
-             "lag grows. Replication is not included. Without Describe on the cluster, you see "
+    .about = "Shows bytes, records, requests, CPU and throttling per second, and the groups that "
+             "are behind. Replication is not included. Without Describe on the cluster, you see "
              "the topics and groups that you may describe, and your own clients.\n\n"
              "Apache Kafka does not count requests for this command. There it shows how the "
              "offsets and sizes of the logs grow.",

@@ -15,7 +15,8 @@ static const struct table_column load_columns[] = {
     TABLE_RIGHT("REC OUT", 30),   TABLE_RIGHT("REQ/s", 37), TABLE_RIGHT("CPU", 44),
     TABLE_RIGHT("THROTTLED", 54), TABLE_RIGHT("SIZE", 62),  TABLE_LEFT("", 64)};
 static const struct table_column group_columns[] = {
-    TABLE_RIGHT("LAG", 15), TABLE_RIGHT("GROWTH/s", 30), TABLE_LEFT("", 32)};
+    TABLE_RIGHT("LAG", 15), TABLE_RIGHT("GROWTH/s", 30), TABLE_RIGHT("LAG-SECONDS", 44),
+    TABLE_LEFT("", 46)};
 
 /* ---- cells ----------------------------------------------------------------------------------- */
 
@@ -104,7 +105,15 @@ static bool has_row(const struct activity *a,
 {
     if (table == TOPICS) return is_shown(view, a->topics[i].topic);
     if (table == PARTITIONS) return is_shown(view, a->partitions[i].topic);
-    return table != GROUPS || a->groups.items[i].growth_per_s > 0;
+    return table != GROUPS || activity_is_behind(&a->groups.items[i]);
+}
+
+static void put_group(struct out *out, const struct activity_group *group)
+{
+    TABLE_CELLS(out, group_columns, group->lag < 0 ? VIEW("-") : TABLE_CELL("%" PRId64, group->lag),
+                NUMBER(group->growth_per_s),
+                group->lag_seconds < 0 ? VIEW("-") : TABLE_CELL("%.0f", group->lag_seconds),
+                group->group);
 }
 
 static void put_row(struct out *out,
@@ -141,10 +150,7 @@ static void put_row(struct out *out,
         out_char(out, '@');
         out_escaped(out, clients_of(a)->items[i].address);
         break;
-    case GROUPS:
-        TABLE_CELLS(out, group_columns, TABLE_CELL("%" PRId64, a->groups.items[i].lag),
-                    NUMBER(a->groups.items[i].growth_per_s), a->groups.items[i].group);
-        break;
+    case GROUPS: put_group(out, &a->groups.items[i]); break;
     case TABLES: break;
     }
     out_char(out, '\n');
@@ -185,7 +191,7 @@ static struct layout lay_out(const struct activity *a, const struct top_view *vi
 static void put_headings(struct out *out, enum table table, bool narrow)
 {
     static const char *const titles[TABLES] = {"BROKER", "TOPIC", "PARTITION",
-                                               "CLIENT ID USER@ADDRESS", "GROUP WHOSE LAG GROWS"};
+                                               "CLIENT ID USER@ADDRESS", "GROUP THAT IS BEHIND"};
     const struct table_column *columns = table == GROUPS ? group_columns : load_columns;
     size_t count = table == GROUPS ? ARRAY_SIZE(group_columns) : ARRAY_SIZE(load_columns);
     struct view cells[ARRAY_SIZE(load_columns)];

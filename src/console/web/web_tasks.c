@@ -189,7 +189,11 @@ static bool topic_loss(struct task *task)
 
 /* ---- offsets --------------------------------------------------------------------------------- */
 
-static void put_rows(struct json_writer *w, const char *key, const struct offset_rows *rows)
+/* `ages_ms` may be NULL. */
+static void put_rows(struct json_writer *w,
+                     const char *key,
+                     const struct offset_rows *rows,
+                     const int64_t *ages_ms)
 {
     JSON_PUT(w, JSON_ARRAY(key));
     for (uint32_t i = 0; i < rows->count; i++) {
@@ -198,7 +202,9 @@ static void put_rows(struct json_writer *w, const char *key, const struct offset
                      JSON_INT("partitionIndex", row->partition), JSON_INT("leaderId", row->leader),
                      JSON_INT("errorCode", row->error), JSON_INT("committed", row->committed),
                      JSON_INT("start", row->start), JSON_INT("end", row->end),
-                     JSON_INT("target", row->target), JSON_INT("lag", row->lag));
+                     JSON_INT("target", row->target), JSON_INT("lag", row->lag),
+                     JSON_INT("expired", group_expired(row)),
+                     JSON_INT("ageMs", ages_ms == NULL ? -1 : ages_ms[i]));
     }
     JSON_PUT(w, JSON_END);
 }
@@ -209,63 +215,64 @@ static void put_assigned(void *w, struct view topic, int32_t partition)
 }
 
 /* A mirror's checkpoints say nothing about how many records it lacks. */
-static void put_group(struct task *task, struct view id, const struct group_description *group)
+static void put_group(struct task *task, const struct group_description *group, bool with_members)
 {
     struct json_writer *w = &task->result;
     struct group_lag lag = group_total_lag(&group->offsets);
+    struct group_age oldest = group_oldest(group);
     JSON_PUT(w, JSON_OBJECT(NULL), JSON_INT("coordinator", group->coordinator),
              JSON_IF(group->state.size > 0, JSON_STRING("groupState", group->state)),
              JSON_ARRAY("members"));
-    for (uint32_t i = 0; i < group->count; i++) {
+    for (uint32_t i = 0; with_members && i < group->count; i++) {
         const struct group_member *member = &group->members[i];
         JSON_PUT(w, JSON_OBJECT(NULL), JSON_STRING("id", member->id),
                  JSON_NULLABLE("instance", member->instance),
                  JSON_STRING("client", member->client_id), JSON_STRING("host", member->host),
-                 JSON_ARRAY("assigned"));
+                 JSON_BOOL("throttled", member->throttled), JSON_ARRAY("assigned"));
         group_each_partition(&task->talk, member, put_assigned, w);
         JSON_PUT(w, JSON_END, JSON_END);
     }
     JSON_PUT(w, JSON_END);
-    put_rows(w, "positions", &group->offsets);
+    put_rows(w, "positions", &group->offsets, group->ages_ms);
     if (group->owners != NULL) /* Else the offsets could not be fetched. */
         JSON_PUT(w, JSON_OBJECT("lag"),
-                 JSON_INT_OR_NULL("records", view_is(id, MIRROR_GROUP) ? -1 : lag.records),
+                 JSON_INT_OR_NULL("records", view_is(group->id, MIRROR_GROUP) ? -1 : lag.records),
                  JSON_UINT("unknown", lag.unknown), JSON_UINT("uncommitted", lag.uncommitted),
-                 JSON_END);
+                 JSON_INT("waiting", lag.waiting), JSON_BOOL("neverCommitted", lag.never_committed),
+                 JSON_INT("expired", lag.expired), JSON_INT_OR_NULL("ageMs", oldest.age_ms),
+                 JSON_UINT("unknownAges", oldest.unknown), JSON_END);
     JSON_PUT(w, JSON_END);
 }
 
-static void fetch_group(struct task *task, struct json_object *entry, struct group_description *out)
+static bool is_topic(const void *only, struct view topic)
 {
-    const char *id = name_of(task, entry, "groupId");
-    struct view only = web_text(task->call->input, "topic");
-    *out = (struct group_description){.type = web_text(entry, "type"),
-                                      .coordinator = web_number(entry, "coordinator")};
-    if (id == NULL || (flag_of(entry, "describe") && !group_load(&task->talk, id, out))) {
-        out->count = 0; /* Without memory, it has no members to count. */
-        return;
-    }
-    if (!group_fetch_offsets(&task->talk, id, out) || only.null) return;
-    uint32_t kept = 0;
-    for (uint32_t i = 0; i < out->offsets.count; i++)
-        if (view_equal(out->offsets.items[i].topic, only))
-            out->offsets.items[kept++] = out->offsets.items[i];
-    out->offsets.count = kept;
+    return view_equal(*(const struct view *)only, topic);
 }
 
 static bool groups(struct task *task)
 {
     struct json_object *list = json_object_object_get(task->call->input, "groups");
     size_t count = json_object_is_type(list, json_type_array) ? json_object_array_length(list) : 0;
+    struct view only = web_text(task->call->input, "topic");
     struct group_description *all = talk_get(&task->talk, count * sizeof(*all));
     if (all == NULL) return false;
-    for (size_t i = 0; i < count; i++)
-        fetch_group(task, json_object_array_get_idx(list, i), &all[i]);
-    if (!group_load_lag(&task->talk, all, count)) return false;
+    for (size_t i = 0; i < count; i++) {
+        struct json_object *entry = json_object_array_get_idx(list, i);
+        const char *id = name_of(task, entry, "groupId");
+        if (id == NULL) return false;
+        all[i] = (struct group_description){.id = view_of_string(id),
+                                            .type = web_text(entry, "type"),
+                                            .coordinator = web_number(entry, "coordinator")};
+    }
+    bool complete = group_load_many(&task->talk, all, count, false);
+    for (size_t i = 0; i < count && !only.null; i++)
+        group_keep_topics(&all[i], is_topic, &only);
+    if (!group_load_ages(&task->talk, all, count, GROUP_BRIEF_AGES)) return false;
+    if (complete && count == 1) group_load_throttling(&task->talk, all);
     JSON_PUT(&task->result, JSON_ARRAY(NULL));
     for (size_t i = 0; i < count; i++) {
         (void)offsets_report(&task->talk, &all[i].offsets);
-        put_group(task, web_text(json_object_array_get_idx(list, i), "groupId"), &all[i]);
+        put_group(task, &all[i], flag_of(json_object_array_get_idx(list, i), "describe"));
     }
     return true;
 }
@@ -299,7 +306,7 @@ static bool plan_reset(struct task *task)
         return false;
     if (rows.count == 0) rows = group.committed;
     if (!group_offsets_plan(&task->talk, &group, reset, &rows)) return false;
-    put_rows(&task->result, NULL, &rows);
+    put_rows(&task->result, NULL, &rows, NULL);
     return true;
 }
 
@@ -312,7 +319,7 @@ static bool plan_deletion(struct task *task)
         (rows.count > 0 && !web_task_may_delete_records(task, rows.items->topic)) ||
         !offsets_plan_deletion(&task->talk, &rows, deletion))
         return false;
-    put_rows(&task->result, NULL, &rows);
+    put_rows(&task->result, NULL, &rows, NULL);
     return true;
 }
 

@@ -297,12 +297,13 @@ def test_groups():
         {"topic": "g-words", "partition": 0, "offset": 3, "executed": True}]
     said = json.loads(dohle("group", "describe", "g-read", "--json"))
     assert said["state"] == "Empty", said
+    assert said["offsets"][0].pop("lagSeconds") >= 0
     assert said["offsets"] == [{"topic": "g-words", "partition": 0, "committed": 3, "end": 4, "lag": 1}], said
     for way, offset in (("--to-earliest", 0), ("--to-latest", 4)):
         dohle("group", "reset-offsets", "g-read", way)
         assert json.loads(dohle("group", "describe", "g-read", "--json"))["offsets"][0]["committed"] == offset
     dohle("group", "reset-offsets", "g-read", "--to-time", "99999999999999")
-    assert "  4  4  0\n" in dohle("group", "describe", "g-read")
+    assert "  4  4  0  0\n" in dohle("group", "describe", "g-read")
     assert dohle("group", "delete", "g-read") == 'deleted group "g-read"\n'
     dohle("group", "describe", "g-read", code=1)
     assert 'consumer group "g-read" does not exist' in dohle.errors, dohle.errors

@@ -55,7 +55,7 @@ ROWS = [
     Row("group reset-offsets g -t t:0 --to-earliest"),
     Row("group reset-offsets g -t t:0 --shift-by 1"),
     Row("group describe g", "t-0 +1 +3 +2"),
-    Row("group list --lag", r"g .* 2\n"),
+    Row("group list --lag", r"g .* lag 2(, \d+ s)?\n"),
     Row("group alter g -c consumer.session.timeout.ms=50000"),
     Row("topic usage t", r"t: \d+ bytes"),
     Row("top --count 1 --interval 1", "t-0"),

@@ -73,6 +73,7 @@ async function compareGroups() {
   assert.deepEqual([await column(5, offsets), described.offsets.map((row) => row.lag)], [["7", "–", "2"], [7, undefined, 2]]);
   assert.deepEqual([await tile("Total lag"), described.totalLag, await metric(options.broker, 'dohle_group_lag{group="live"')],
     ["9not counting 1 without a commit", 9, 9]);
+  assert.deepEqual([...await column(6, offsets), await tile("Lag in seconds")].filter((text) => !/^[\d,]+$/.test(text)), []);
   await see("joined; session timeout", "td"); // This node is not the coordinator.
   await shot("lag");
   await open("topic", { id: "payments", tab: "Partitions" });

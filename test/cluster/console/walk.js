@@ -120,7 +120,7 @@ async function load() {
   await see(/^clicks-0\d.*kB\/s/, first("Partitions"));
   await see(/^clicks.*kB\/s/, first("Topics"));
   await see(`${markup}admin127.0.0.1`, first("Clients"));
-  await see(/^behind\d/, first("Groups whose lag grows"));
+  await see(/^behind\d/, ".card:has(h2:text-is('Groups that are behind')) tbody tr");
   assert.equal((await column(1, '.card:has(h2:text-is("Brokers"))')).length, 3);
   await page.locator("[name=order]").selectOption("Requests/s");
   await see("Requests/s", "th[aria-sort=descending]");

@@ -46,6 +46,10 @@ CASES = {
         ('dohle_log_directories_full{instance="a"}', "0x60", "1x60"),
         ('dohle_log_directory_condition{instance="a",directory="/d",condition="full"}', "0x60", "1x60"),
     ],
+    "DohleDiskFillingUp": [
+        ('dohle_log_dir_free_bytes{instance="a",directory="/d"}', "4000-1x60", "4000-12x60"),
+        ('dohle_log_dir_size_bytes{instance="a",directory="/d"}', "10000x60", "10000x60"),
+    ],
     "DohleTieredStorageFailing": [
         ('dohle_remote_failing_partitions{instance="a"}', "0x60", "1x60"),
     ],
@@ -84,7 +88,8 @@ CASES = {
         ('dohle_event_loop_idle_ratio{instance="a",shard="0"}', "0.3x60", "0.05x60"),
     ],
     "DohleConsumerLagGrowing": [
-        ('dohle_group_lag{instance="a"}', "90000-100x60", "20000+100x60"),
+        ('dohle_group_lag{instance="a"}', "20000+100x60", "1x60"),
+        ('dohle_group_lag_seconds{instance="a"}', "5x60", "0+60x60"),
     ],
     "DohleConsumerLagUnknown": [
         ('dohle_group_lag_unknown{instance="a"}', "0x60", "1x60"),

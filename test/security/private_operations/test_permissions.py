@@ -24,6 +24,7 @@ DENIALS = {29, 30, 31}
 RESOURCES = {"Topic": (2, "t"), "Group": (3, "*"), "Cluster": (4, "kafka-cluster")}
 ACTIONS = {"Read": 3, "Write": 4, "Create": 5, "Delete": 6, "Alter": 7, "Describe": 8, "ClusterAction": 9, "AlterConfigs": 11}
 BROKER = "ClusterAction Cluster"
+FILTERED = {"ActivityRequest", "ThrottledConsumersRequest"}  # They are never denied. cli/lag checks what the latter leaves out.
 
 
 class Carrier(NamedTuple):
@@ -60,6 +61,8 @@ CARRIERS = {
     "FetchRequest.FetchPartition": Carrier(12, lambda tags: {"ReplicaId": 9, "Topics": [{"Topic": "t", "Partitions": [{"_tags": tags}]}]}),
     "IncrementalAlterConfigsRequest.AlterableConfig": Carrier(
         1, lambda tags: {"Resources": [{"ResourceType": 2, "ResourceName": "t", "Configs": [{"Name": "dohle.restore.id", "ConfigOperation": 1, "_tags": tags}]}]}),
+    "ListOffsetsRequest.ListOffsetsPartition": Carrier(
+        7, lambda tags: {"ReplicaId": -1, "Topics": [{"Name": "t", "Partitions": [{"Timestamp": -2, "_tags": tags}]}]}),
     "OffsetCommitRequest": Carrier(9, top_level(GroupId="g", Topics=[{"Name": "t", "Partitions": [{}]}])),
     "OffsetCommitRequest.OffsetCommitRequestPartition": Carrier(9, lambda tags: {"GroupId": "g", "Topics": [{"Name": "t", "Partitions": [{"_tags": tags}]}]}),
     "OffsetForLeaderEpochRequest.OffsetForLeaderPartition": Carrier(4, lambda tags: {"Topics": [{"Topic": "t", "Partitions": [{"_tags": tags}]}]}),
@@ -100,6 +103,7 @@ CASES = {
     "Probe": (b"", None),
     "ProblemListRequest": (b"", "ProblemList"),
     "ProduceCondition": (struct.pack(">qi", 99, 0), None),
+    "RecordTimesRequest": (bytes(8), "RecordTimes"),
     "RemoteReportRequest": (b"", None),
     "RepairAction": (b"\4", None),
     "RepairListRequest": (b"\0", "RepairList"),
@@ -108,6 +112,7 @@ CASES = {
     "SourceEpoch": (bytes(4), None),
     "SourceEpochAtCreation": (bytes(4), None),
     "StoredMetadata": (bytes(8), None),
+    "ThrottledConsumersRequest": (b"", "ThrottledConsumers"),
     "UnreachedPeers": (bytes(8), None),
     "WallClockRequest": (b"", "WallClock"),
 }
@@ -213,7 +218,7 @@ def test_every_operation_has_a_case():
 
 
 def test_each_operation_alone(ask):
-    for name in OPERATIONS.keys() - {"ActivityRequest"}:
+    for name in OPERATIONS.keys() - FILTERED:
         for place, (user, grants) in itertools.product(OPERATIONS[name]["in"], USERS.items()):
             response = ask(user, place, [name])
             assert is_denied(response) != may(grants, name), (name, grants, response)
@@ -243,11 +248,8 @@ def combinations(place):
 
 
 def effective(names):
-    """ActivityRequest is filtered instead of denied, and RemoteReportRequest does nothing without topics.
-
-    ProduceCondition removes the mark of the batch that RestorePosition needs.
-    """
-    return names - {"ActivityRequest", "RemoteReportRequest"} - ({"RestorePosition"} if "ProduceCondition" in names else set())
+    """RemoteReportRequest does nothing without topics. ProduceCondition removes the mark of the batch that RestorePosition needs."""
+    return names - FILTERED - {"RemoteReportRequest"} - ({"RestorePosition"} if "ProduceCondition" in names else set())
 
 
 def test_no_tag_unlocks_another(ask):
