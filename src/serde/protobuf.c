@@ -260,7 +260,7 @@ static bool decode(const struct serde_job *job)
                                      job->output_max_bytes,
                                      job->error->text,
                                      job->readable ? format_decimal : NULL,
-                                     needs_field,
+                                     job->path.size > 0 ? needs_field : NULL,
                                      job};
     return schema->protobuf->decode(schema->parsed, message, text_of(job->input), &output);
 }

@@ -63,6 +63,7 @@ protobuf_file *build(const proto_flat *flat, char *error)
             errors found;
             const pb::FileDescriptor *built = file->pool.BuildFileCollectingErrors(proto, &found);
             if (built == nullptr) protobuf_fail("libprotobuf refuses the schema: " + found.first);
+            file->may_have_groups |= !compat::is_proto3(built) && built->message_type_count() + built->extension_count() > 0;
             for (int i = 0; i < built->message_type_count(); i++)
                 add_message(*file, *flat, built->message_type(i));
         }

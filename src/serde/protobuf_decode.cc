@@ -134,6 +134,83 @@ bool merge_nested_groups(protobuf_file &file, pb::Message &message, int depth)
     return valid;
 }
 
+// Parsing by reflection costs most of a search for one field. This checks proto3 data without
+// building a message, and copies only the fields that are needed.
+struct selection {
+    protobuf_file &file;
+    const protobuf_output &output;
+    std::string kept = "";
+
+    static bool take_varint(std::string_view &in, uint64_t &out, size_t bytes_max = 10)
+    {
+        out = 0;
+        for (size_t i = 0; i < in.size() && i < bytes_max; i++) {
+            out |= static_cast<uint64_t>(in[i] & 0x7f) << 7 * i;
+            if ((in[i] & 0x80) != 0) continue;
+            in.remove_prefix(i + 1);
+            return true;
+        }
+        return false;
+    }
+
+    bool is_valid(const field_type *field, std::string_view data, int depth)
+    {
+        uint64_t number;
+        switch (field->type()) {
+        case field_type::TYPE_MESSAGE: return check(field->message_type(), data, depth + 1);
+        case field_type::TYPE_STRING:
+            return compat::is_utf8(data.data(), data.size());
+        case field_type::TYPE_BYTES: return true;
+        case field_type::TYPE_FLOAT:
+        case field_type::TYPE_FIXED32:
+        case field_type::TYPE_SFIXED32: return data.size() % 4 == 0;
+        case field_type::TYPE_DOUBLE:
+        case field_type::TYPE_FIXED64:
+        case field_type::TYPE_SFIXED64: return data.size() % 8 == 0;
+        default:
+            while (take_varint(data, number)) {}
+            return data.empty();
+        }
+    }
+
+    // A later member of a oneof clears an earlier one.
+    bool is_needed(const field_type *field)
+    {
+        const std::string &name = file.json_name(field);
+        return field->containing_oneof() != nullptr ||
+               output.needs_field(output.job, {name.data(), name.size()});
+    }
+
+    // False: the data is invalid or unusual, so the parser must judge all of it.
+    bool check(const pb::Descriptor *type, std::string_view in, int depth)
+    {
+        enum { VARINT = 0, EIGHT_BYTES = 1, DELIMITED = 2, FOUR_BYTES = 5 };
+        for (uint64_t tag, size; !in.empty();) {
+            const char *start = in.data();
+            if (depth > VALUE_DEPTH_MAX / 2 || !take_varint(in, tag, 4) || tag < 8) return false;
+            const field_type *field = type->FindFieldByNumber(static_cast<int>(tag >> 3));
+            int kind = tag & 7;
+            if (kind == EIGHT_BYTES || kind == FOUR_BYTES)
+                size = kind == EIGHT_BYTES ? 8 : 4;
+            else if ((kind != VARINT && kind != DELIMITED) || !take_varint(in, size, kind == VARINT ? 10 : 4))
+                return false;
+            if (kind == VARINT) size = 0;
+            if (size > in.size() || (kind == DELIMITED && field != nullptr && !is_valid(field, in.substr(0, size), depth)))
+                return false;
+            in.remove_prefix(size);
+            if (depth == 0 && field != nullptr && is_needed(field)) kept.append(start, in.data());
+        }
+        return true;
+    }
+
+    protobuf_text select(const pb::Descriptor *type, protobuf_text bytes)
+    {
+        bool applies = output.needs_field != nullptr && output.format_decimal == nullptr && !file.may_have_groups &&
+                       type->well_known_type() == pb::Descriptor::WELLKNOWNTYPE_UNSPECIFIED;
+        return applies && check(type, {bytes.data, bytes.size}, 0) ? protobuf_text{kept.data(), kept.size()} : bytes;
+    }
+};
+
 struct printer {
     protobuf_file &file;
     pb::Arena &arena;
@@ -145,7 +222,7 @@ struct printer {
     const pb::Message &read(const pb::Descriptor *type, protobuf_text bytes)
     {
         pb::Message &message = *file.factory.GetPrototype(type)->New(&arena);
-        if (!message.ParsePartialFromArray(bytes.data, static_cast<int>(bytes.size)) || !merge_nested_groups(file, message, 0))
+        if (!message.ParsePartialFromArray(bytes.data, static_cast<int>(bytes.size)) || (file.may_have_groups && !merge_nested_groups(file, message, 0)))
             protobuf_fail("the data is not a valid " + file.full_name(type));
         if (!message.IsInitialized())
             protobuf_fail(file.full_name(type) + " lacks a required field");
@@ -443,7 +520,8 @@ std::string protobuf_decode(protobuf_file &file,
 {
     pb::Arena arena(limited_arena(output));
     printer print{file, arena, output};
-    print.print_message(print.read(type, bytes), 0);
+    selection fields{file, output};
+    print.print_message(print.read(type, fields.select(type, bytes)), 0);
     output.append(output.context, {print.json.data(), print.json.size()});
     if (print.unknown_count == 0) return print.warning;
     return std::to_string(print.unknown_count) + " unknown fields are not shown" +

@@ -20,6 +20,7 @@ struct protobuf_file {
     std::map<std::string, const pb::Descriptor *> by_name;
     std::map<std::vector<int32_t>, const pb::Descriptor *> by_indexes;
     std::map<const pb::Descriptor *, std::vector<int32_t>> indexes;
+    bool may_have_groups = false; // A message or an extension is not proto3.
     // Filled by the one thread that encodes: the fields of a message, by their names in JSON.
     std::map<const pb::Descriptor *, std::map<std::string, const pb::FieldDescriptor *>> fields;
 
