@@ -92,9 +92,12 @@ def json_rows(node: RegistryNode, codec: str, lines: bytes, options: argparse.Na
         ratio = cost.cpu_s / costs["floor"].cpu_s
         met.append(show(f"{codec}: {name}", size_mb, cost, f"{ratio:.2f} x the floor's CPU", name not in RARE or ratio <= FLOOR_RATIO_MAX))
     if codec in options.jq:
-        cost = measure(["bash", "-o", "pipefail", "-c", f"kcat -b {node.address} -C -t {codec} -e -q | jq -c 'select(.store == 7)'"])
-        ratio = cost.wall_s / max(costs["--field"].wall_s, costs["--field, a short value"].wall_s)
-        met.append(show(f"{codec}: kcat | jq", size_mb, cost, f"the slower --field is {ratio:.1f} x as fast", ratio >= JQ_RATIO_MIN))
+        jq = measure(["bash", "-o", "pipefail", "-c", f"kcat -b {node.address} -C -t {codec} -e -q | jq -c 'select(.store == 7)'"])
+        costs["--field, a third match"] = measure([str(DOHLE), "consume", codec, "-b", node.address, "--field", "status=shipped"], finds_one=False)
+        show(f"{codec}: kcat | jq", size_mb, jq)
+        for name in (name for name in costs if name.startswith("--field")):
+            ratio = jq.wall_s / costs[name].wall_s
+            met.append(show(f"{codec}: {name}", size_mb, costs[name], f"{ratio:.1f} x as fast as kcat | jq", ratio >= JQ_RATIO_MIN))
     topic_client.delete(node, codec)
     return met
 

@@ -3,9 +3,13 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/hex.h"
 
-#define ESCAPE_BYTES 6u
+#define ESCAPE_BYTES 6
+#define PROBES       4u
+#define BLOCK_BYTES  32u
+#define FIRST_BITS   UINT64_C(0x0101010101010101) /* Of each byte. */
 #define CASE_BIT     0x20u
 
 typedef uint8_t lanes __attribute__((vector_size(16)));
@@ -28,37 +32,74 @@ static bool has_one_spelling(uint8_t byte, bool ignores_case)
     return !ignores_case || (byte < 0x80 && (byte | CASE_BIT) != 'k' && (byte | CASE_BIT) != 's');
 }
 
+static void add_bytes(struct needle *needle, struct view text)
+{
+    for (uint32_t i = 0; i < text.size; i++) {
+        uint8_t byte = text.data[i];
+        if (byte >= 0x80)
+            needle->has_non_ascii = true;
+        else
+            needle->has_ascii[byte] = needle->has_ascii[byte ^ case_bit(needle, byte)] = true;
+    }
+}
+
 struct needle needle_of(struct view text, bool ignores_case, const char *excluded)
 {
-    struct needle needle = {.ignores_case = ignores_case};
+    struct needle needle = {.value = VIEW_NULL, .ignores_case = ignores_case};
     for (uint32_t i = 0, start = 0; i < text.size; i++) {
         if (!has_one_spelling(text.data[i], ignores_case) || strchr(excluded, text.data[i]) != NULL)
             start = i + 1;
         else if (i + 1 - start > needle.text.size)
             needle.text = view_of(text.data + start, i + 1 - start);
     }
-    for (uint32_t i = 0; i < needle.text.size; i++) {
-        uint8_t byte = needle.text.data[i];
-        if (byte >= 0x80)
-            needle.has_non_ascii = true;
-        else
-            needle.has_ascii[byte] = needle.has_ascii[byte ^ case_bit(&needle, byte)] = true;
-    }
+    add_bytes(&needle, needle.text);
     return needle;
 }
 
-static bool is_at(const struct needle *needle, const uint8_t *at, uint32_t left)
+struct needle needle_of_member(struct view name, struct view value)
+{
+    struct needle needle = needle_of(name, false, "");
+    if (needle.text.size < name.size || needle_of(value, false, "").text.size < value.size)
+        needle.text = VIEW_EMPTY;
+    needle.value = value;
+    add_bytes(&needle, value);
+    return needle;
+}
+
+static const uint8_t *skip_space(const uint8_t *at, const uint8_t *end)
+{
+    while (at < end && *at <= ' ')
+        at++;
+    return at;
+}
+
+/* `at` follows the name. */
+static bool has_value(struct view value, const uint8_t *at, const uint8_t *end)
+{
+    if (at == end || *at != '"') return false;
+    at = skip_space(at + 1, end);
+    if (at == end || *at != ':') return false;
+    at = skip_space(at + 1, end);
+    if (at < end && *at == '[') return true;
+    at += at < end && *at == '"';
+    if ((size_t)(end - at) <= value.size) return false;
+    uint8_t next = at[value.size];
+    return (next == '"' || next == ',' || next == '}' || next <= ' ') &&
+           view_equal(view_of(at, value.size), value);
+}
+
+static bool is_at(const struct needle *needle, const uint8_t *at, const uint8_t *end)
 {
     if (*at == '\\') { /* No needle has one. */
-        int unit = left >= ESCAPE_BYTES && at[1] == 'u' ? hex_number(at + 2, 4) : -1;
+        int unit = end - at >= ESCAPE_BYTES && at[1] == 'u' ? hex_number(at + 2, 4) : -1;
         return unit >= 0x80 ? needle->has_non_ascii : unit >= 0 && needle->has_ascii[unit];
     }
-    if (left < needle->text.size) return false;
+    if ((size_t)(end - at) < needle->text.size) return false;
     for (uint32_t i = 0; i < needle->text.size; i++) {
         uint8_t byte = needle->text.data[i];
-        if (((at[i] ^ byte) & ~case_bit(needle, byte)) != 0) return false;
+        if (at[i] != byte && (at[i] ^ byte) != case_bit(needle, byte)) return false;
     }
-    return true;
+    return needle->value.null || has_value(needle->value, at + needle->text.size, end);
 }
 
 static lanes load(const uint8_t *at)
@@ -68,40 +109,87 @@ static lanes load(const uint8_t *at)
     return loaded;
 }
 
-/* One byte of the needle, in every lane. */
-struct probe {
-    uint32_t at;
-    lanes bit, value;
+/* Four bytes of the needle, each in every lane. */
+struct probes {
+    uint32_t at[PROBES];
+    lanes value[PROBES];
+    lanes bit; /* Is set in every byte before the comparison. */
 };
 
-static struct probe probe_at(const struct needle *needle, uint32_t at)
+/* The ids of one topic often begin alike, so most probes are near the end. */
+static struct probes probes_of(const struct needle *needle)
 {
-    uint8_t byte = needle->text.data[at], bit = case_bit(needle, byte);
-    return (struct probe){at, (lanes){0} + bit, (lanes){0} + (uint8_t)(byte | bit)};
+    uint32_t last = needle->text.size - 1;
+    struct probes probes = {
+        .at = {0, last / 2, last - last / 4, last},
+        .bit = (lanes){0}
+          + (uint8_t)(needle->ignores_case ? CASE_BIT : 0)
+    };
+    for (uint32_t i = 0; i < PROBES; i++)
+        probes.value[i] = probes.bit | needle->text.data[probes.at[i]];
+    return probes;
 }
 
-static lanes fits(const struct probe *probe, const uint8_t *at)
+static inline lanes fits(const struct probes *probes, uint32_t i, const uint8_t *at, bool folds)
 {
-    return (lanes)((load(at + probe->at) | probe->bit) == probe->value);
+    lanes bytes = load(at + probes->at[i]);
+    return (lanes)((folds ? bytes | probes->bit : bytes) == probes->value[i]);
 }
 
-/* Compares the first, middle and last byte at 16 positions at once. memmem() would need a second
- * pass for the escapes, and cannot ignore case. */
+/* The lanes in which the needle or an escape may begin. */
+static inline halves look(const struct probes *probes, const uint8_t *at, bool folds)
+{
+    return (halves)((fits(probes, 0, at, folds) & fits(probes, 1, at, folds) &
+                     fits(probes, 2, at, folds) & fits(probes, 3, at, folds)) |
+                    (lanes)(load(at) == '\\'));
+}
+
+/* Returns the first block before `stop` that has a candidate, or else the first that is not before.
+ */
+static inline const uint8_t *pass_blocks(const struct probes *probes,
+                                         const uint8_t *at,
+                                         const uint8_t *stop,
+                                         bool folds)
+{
+    for (; at < stop; at += BLOCK_BYTES) {
+        halves hits = look(probes, at, folds) | look(probes, at + sizeof(lanes), folds);
+        if ((hits[0] | hits[1]) != 0) break;
+    }
+    return at;
+}
+
+/* NULL: no candidate of the block is one. */
+static const uint8_t *check_block(const struct needle *needle,
+                                  const struct probes *probes,
+                                  const uint8_t *block,
+                                  const uint8_t *end)
+{
+    const halves hits[] = {look(probes, block, true), look(probes, block + sizeof(lanes), true)};
+    for (uint32_t word = 0; word < BLOCK_BYTES; word += sizeof(uint64_t))
+        for (uint64_t bits =
+                 __builtin_bswap64(load_be64((const uint8_t *)hits + word)) & FIRST_BITS;
+             bits != 0; bits &= bits - 1) {
+            const uint8_t *at = block + word + __builtin_ctzll(bits) / 8;
+            if (is_at(needle, at, end)) return at;
+        }
+    return NULL;
+}
+
+/* memmem() would need a second pass for the escapes, and cannot ignore case. */
 uint32_t needle_find(const struct needle *needle, struct view bytes)
 {
-    uint32_t size = needle->text.size, at = 0;
-    if (size == 0) return 0;
-    const struct probe first = probe_at(needle, 0), middle = probe_at(needle, size / 2),
-                       last = probe_at(needle, size - 1);
-    for (; (uint64_t)at + size + sizeof(lanes) <= bytes.size; at += sizeof(lanes)) {
-        const uint8_t *block = bytes.data + at;
-        lanes hits = (fits(&first, block) & fits(&middle, block) & fits(&last, block)) |
-                     (lanes)((load(block) == '\\') & (load(block + 1) == 'u'));
-        if ((((halves)hits)[0] | ((halves)hits)[1]) == 0) continue;
-        for (uint32_t i = 0; i < sizeof(lanes); i++)
-            if (hits[i] != 0 && is_at(needle, block + i, bytes.size - at - i)) return at + i;
+    if (needle->text.size == 0 || bytes.size == 0) return 0;
+    const uint8_t *at = bytes.data, *end = at + bytes.size;
+    const uint8_t *stop = end - MIN((size_t)needle->text.size + BLOCK_BYTES, (size_t)bytes.size);
+    const struct probes probes = probes_of(needle);
+    for (;; at += BLOCK_BYTES) {
+        at = needle->ignores_case ? pass_blocks(&probes, at, stop, true)
+                                  : pass_blocks(&probes, at, stop, false);
+        if (at >= stop) break;
+        const uint8_t *found = check_block(needle, &probes, at, end);
+        if (found != NULL) return (uint32_t)(found - bytes.data);
     }
-    while (at < bytes.size && !is_at(needle, bytes.data + at, bytes.size - at))
-        at++;
-    return at;
+    for (uint8_t first = needle->text.data[0] | CASE_BIT; at < end; at++)
+        if (((*at | CASE_BIT) == first || *at == '\\') && is_at(needle, at, end)) break;
+    return (uint32_t)(at - bytes.data);
 }

@@ -8,7 +8,10 @@
 #include "base/sort.h"
 #include "reader/reader_state.h"
 
-#define FETCH_VERSION 12 /* The last with topic names. */
+#define SMALL_FETCH_BYTES (2 << 20)
+#define FETCH_VERSION     12 /* The last with topic names. */
+/* In a row. A batch that is larger than a quota's whole window is throttled forever. */
+#define EXCUSED_THROTTLES_MAX 5
 
 static int64_t fetch_offset(const struct reader_partition *partition)
 {
@@ -38,6 +41,16 @@ static int compare_times(const void *left, const void *right)
     return a->shown.time_ms < b->shown.time_ms ? -1 : 1;
 }
 
+/* A frame's block would count much more towards a memory limit than a small response does. */
+void reader_fetch_init_arena(struct topic_reader *reader,
+                             struct frame_memory *frames,
+                             struct arena *out)
+{
+    struct mem *mem = reader->talk->mem;
+    frame_memory_init(mem, frames);
+    arena_init(out, reader->options.fetch_bytes > SMALL_FETCH_BYTES ? &frames->mem : mem, 0);
+}
+
 /* NULL: out of memory. */
 static struct reader_fetch *fetch_of(struct topic_reader *reader, int32_t broker)
 {
@@ -48,7 +61,7 @@ static struct reader_fetch *fetch_of(struct topic_reader *reader, int32_t broker
     *at = arena_get(&reader->arena, sizeof(**at));
     if (*at == NULL) return NULL;
     (*at)->broker = broker;
-    arena_init(&(*at)->arena, reader->talk->mem, 0);
+    reader_fetch_init_arena(reader, &(*at)->frames, &(*at)->arena);
     return *at;
 }
 
@@ -174,7 +187,7 @@ static bool take_data(struct topic_reader *reader,
     if (partition->after_data == partition->shown.next) return true;
     partition->turn = reader->response_count;
     reader->waited_ms = MIN(reader->waited_ms, 0);
-    reader->retries = 0;
+    reader->retries = reader->throttle_count = 0;
     return true;
 }
 
@@ -213,7 +226,11 @@ static void take_response(struct topic_reader *reader,
     *last = NULL;
     if (response->throttle_time_ms <= 0) return;
     fetch->resume_ms = talk_now_ms(reader->talk) + response->throttle_time_ms;
-    reader->waited_ms = MIN(reader->waited_ms, -(int64_t)response->throttle_time_ms);
+    if (++reader->throttle_count <= EXCUSED_THROTTLES_MAX)
+        reader->waited_ms = MIN(reader->waited_ms, -(int64_t)response->throttle_time_ms);
+    else
+        (void)snprintf(reader->problem, sizeof(reader->problem),
+                       "broker %d throttles every Fetch; see `dohle quota list`", fetch->broker);
 }
 
 bool reader_fetch_take(struct topic_reader *reader)

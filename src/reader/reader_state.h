@@ -1,6 +1,7 @@
 /* reader_state.h - what the files behind topic_reader.h share. */
 #pragma once
 
+#include "client/frame_memory.h"
 #include "gen/fetch_request.h"
 #include "gen/fetch_response.h"
 #include "gen/metadata_request.h"
@@ -32,6 +33,7 @@ struct reader_fetch {
     int32_t broker;
     int64_t resume_ms;  /* The end of a throttle time. */
     struct arena arena; /* For the request, `partitions` and the response. */
+    struct frame_memory frames;
     struct fetch_request request;
     struct reader_partition **partitions; /* In the order of the request. */
     uint32_t count;                       /* 0: there is no request. */
@@ -62,11 +64,13 @@ struct topic_reader {
     struct reader_partition *notices, **notices_end;
     struct reader_fetch *fetches;
     uint64_t response_count;
-    int64_t waited_ms; /* Since the last progress. */
+    int64_t waited_ms;       /* Since the last progress. */
+    uint32_t throttle_count; /* Likewise. */
     char problem[TALK_PROBLEM_BYTES];
 
     struct arena response;              /* The one that is being searched, */
     struct reader_partition *remaining; /* and its partitions that are left. */
+    struct frame_memory frames; /* The arenas of the responses swap places, with their memory. */
     struct reader_cursor cursor;
     struct compress_work work;
     uint64_t records, bytes, step_bytes;
@@ -100,6 +104,10 @@ void reader_search_leave(struct topic_reader *reader);
 
 /* ---- reader_fetch.c ---- */
 
+/* Prepares an arena for responses. */
+void reader_fetch_init_arena(struct topic_reader *reader,
+                             struct frame_memory *frames,
+                             struct arena *out);
 /* Sends what can be sent. Returns when a throttled broker may be asked again, or INT64_MAX. */
 int64_t reader_fetch_send(struct topic_reader *reader);
 /* Makes a response the current one. False: no call has ended. */

@@ -3,16 +3,12 @@
 
 #include <stdio.h>
 
-#include "base/utf8.h"
+#include "reader/json_field.h"
 #include "reader/needle.h"
 #include "regex/regex.h"
 #include "serde/internal_topics.h"
-#include "text/json_tree/json_scan.h"
-#include "text/json_tree/json_tree.h"
 
-#define JSON_DEPTH_MAX   512
-#define JSON_BYTES_MAX   (64u << 20) /* For the parsed form of one value. */
-#define INDEX_DIGITS_MAX 9
+#define SHORT_VALUE_BYTES 5
 
 struct condition {
     struct condition *next;
@@ -22,7 +18,6 @@ struct condition {
     struct view value;   /* Null: any. */
     struct regex *regex; /* Replaces the comparison of bytes with `value`, unless it is NULL. */
     struct needle needle;
-    struct view last_name; /* Of a field. Empty: may_have_member() does not apply. */
 };
 
 struct record_filter {
@@ -61,22 +56,6 @@ static bool begins_with(struct view text, struct view prefix)
 static bool is_quoted(struct view text)
 {
     return text.size >= 2 && text.data[0] == '"' && text.data[text.size - 1] == '"';
-}
-
-/* Invalid escapes stay as they are. Null: out of memory. */
-static struct view unescape(struct arena *arena, struct view text)
-{
-    char *copy = arena_get(arena, (size_t)text.size + 1);
-    if (copy == NULL) return VIEW_NULL;
-    struct json_scan in = {memcpy(copy, text.data, text.size), copy + text.size, NULL};
-    uint32_t size = 0, code;
-    while (in.at < in.end) {
-        if (*in.at == '\\' && json_scan_escape(&in, &code))
-            size += utf8_put((uint8_t *)copy + size, code);
-        else
-            copy[size++] = *in.at++;
-    }
-    return view_of(copy, size);
 }
 
 static enum record_filter_result result_of(bool matches)
@@ -119,94 +98,37 @@ static enum record_filter_result test_text(struct record_filter *filter,
         return FILTER_MISMATCH;
     if (has_backslash(text)) {
         arena_reset(&filter->scratch);
-        text = unescape(&filter->scratch, text);
+        text = json_field_unescape(&filter->scratch, text);
         if (text.null) return FILTER_UNDECIDED;
         if (compare(condition, text)) return FILTER_MATCH;
     }
     return result_of(is_quoted(text) && compare(condition, view_of(text.data + 1, text.size - 2)));
 }
 
-/* ---- JSON fields ----------------------------------------------------------------------------- */
-
-/* What follows a step of this size; null if it is the last. */
-static struct view rest_of(struct view path, uint32_t size)
+static bool accepts(const void *condition, struct view value)
 {
-    return size == path.size ? VIEW_NULL : after(path, size + 1);
-}
-
-/* The size of the path's first step if that is an index, or else 0. */
-static uint32_t read_index(struct view path, uint32_t *index)
-{
-    uint32_t size = 0;
-    for (*index = 0; size < path.size && path.data[size] != '.'; size++) {
-        if (path.data[size] < '0' || path.data[size] > '9' || size == INDEX_DIGITS_MAX) return 0;
-        *index = *index * 10 + (path.data[size] - '0');
-    }
-    return size;
-}
-
-/* A name may itself have dots. */
-static bool has_field(const struct condition *condition,
-                      const struct json_node *node,
-                      struct view path)
-{
-    if (path.null && condition->value.null) return true;
-    if (node->kind < JSON_TREE_ARRAY) return path.null && compare(condition, json_tree_view(node));
-    uint32_t index, index_size = read_index(path, &index), at = 0;
-    JSON_TREE_ELEMENTS (element, node)
-        if (index_size == 0
-                ? has_field(condition, element, path)
-                : at++ == index && has_field(condition, element, rest_of(path, index_size)))
-            return true;
-    JSON_TREE_NAMES (name, path.null ? NULL : node)
-        if (begins_with(path, json_tree_view(name)) &&
-            (name->size == path.size || path.data[name->size] == '.') &&
-            has_field(condition, name + 1, rest_of(path, name->size)))
-            return true;
-    return false;
-}
-
-/* A short value, such as 7, is somewhere in most records, but seldom behind the field's name. */
-static bool may_have_member(const struct condition *condition, struct view json)
-{
-    struct view name = condition->last_name;
-    if (name.size == 0 || has_backslash(json)) return true;
-    for (const uint8_t *at; (at = memmem(json.data, json.size, name.data, name.size)) != NULL;) {
-        json = after(json, (uint32_t)(at - json.data) + 1);
-        struct view rest = after(json, name.size - 1);
-        if (!begins_with(rest, VIEW("\""))) continue;
-        rest = trim(after(rest, 1));
-        if (!begins_with(rest, VIEW(":"))) continue;
-        rest = trim(after(rest, 1));
-        if (begins_with(rest, VIEW("[")) ||
-            begins_with(after(rest, begins_with(rest, VIEW("\""))), condition->value))
-            return true;
-    }
-    return false;
+    return compare(condition, value);
 }
 
 static enum record_filter_result test_json(struct record_filter *filter,
                                            const struct condition *condition,
                                            struct view json)
 {
-    struct json_tree_error error;
-    if (needle_find(&condition->needle, json) == json.size || !may_have_member(condition, json))
-        return FILTER_MISMATCH;
-    arena_reset(&filter->scratch);
-    const struct json_node *root =
-        json_tree_parse(json, JSON_TREE_VALUE, JSON_DEPTH_MAX, &filter->scratch, &error);
-    if (root != NULL) return result_of(has_field(condition, root, condition->name));
-    return error.problem == NULL || error.too_deep ? FILTER_UNDECIDED : FILTER_MISMATCH;
+    struct json_field field = {condition->name, condition->value.null ? NULL : accepts, condition};
+    if (needle_find(&condition->needle, json) == json.size) return FILTER_MISMATCH;
+    enum json_field_result result = json_field_find(&field, json, &filter->scratch);
+    return result == JSON_FIELD_UNKNOWN ? FILTER_UNDECIDED : result_of(result == JSON_FIELD_FOUND);
 }
 
 /* ---- records --------------------------------------------------------------------------------- */
 
 struct view record_filter_schema_header(const struct record *record, bool is_key)
 {
-    struct view found = VIEW_EMPTY;
+    struct view found = VIEW_EMPTY, bytes = record->header_bytes;
     struct record_header header;
-    for (uint32_t at = 0;
-         at < record->header_bytes.size && record_header_next(record, &at, &header);)
+    if (bytes.size == 0 || memchr(bytes.data, '_', bytes.size) == NULL)
+        return found; /* As its name has. */
+    for (uint32_t at = 0; record_header_next(record, &at, &header);)
         if (serde_is_schema_header(&(struct serde_record){.is_key = is_key}, header.key))
             found = header.value;
     return found;
@@ -335,14 +257,6 @@ static struct view read_path(struct arena *arena, struct view text)
     return view_of(path, size - (size > 0 && path[size - 1] == '.'));
 }
 
-static struct view last_name_of(struct view path)
-{
-    uint32_t start = path.size, index;
-    while (start > 0 && path.data[start - 1] != '.')
-        start--;
-    return read_index(after(path, start), &index) > 0 ? VIEW_EMPTY : after(path, start);
-}
-
 /* Sets `name` and `value`. */
 static void split(struct arena *arena, struct view text, bool is_regex, struct condition *out)
 {
@@ -353,17 +267,20 @@ static void split(struct arena *arena, struct view text, bool is_regex, struct c
     out->name = read_path(arena, trim(out->name));
     out->value = trim(out->value);
     if (!is_regex && is_quoted(out->value))
-        out->value = unescape(arena, view_of(out->value.data + 1, out->value.size - 2));
+        out->value = json_field_unescape(arena, view_of(out->value.data + 1, out->value.size - 2));
 }
 
-/* The needle of a name is worth less, because most records have the name. */
-static void choose_needle(struct condition *condition, const struct record_filter_condition *given)
+/* A short value, such as 7, is somewhere in most records, but seldom behind the field's name. */
+static struct needle choose_needle(const struct condition *condition,
+                                   const struct record_filter_condition *given)
 {
-    if (!given->is_regex) condition->needle = needle_of(condition->value, given->ignores_case, "");
-    if (condition->needle.text.size == 0)
-        condition->needle = needle_of(condition->name, false, ".0123456789");
-    if (condition->kind == FILTER_FIELD && condition->regex == NULL && !condition->value.null)
-        condition->last_name = last_name_of(condition->name);
+    struct needle needle = {0};
+    if (condition->kind == FILTER_FIELD && condition->regex == NULL && !condition->value.null &&
+        condition->value.size <= SHORT_VALUE_BYTES)
+        needle = needle_of_member(json_field_last_name(condition->name), condition->value);
+    if (needle.text.size == 0 && !given->is_regex)
+        needle = needle_of(condition->value, given->ignores_case, "");
+    return needle.text.size > 0 ? needle : needle_of(condition->name, false, ".0123456789");
 }
 
 static void insert(struct record_filter *filter, struct condition *condition)
@@ -401,7 +318,7 @@ const char *record_filter_add(struct record_filter *filter,
             return filter->problem;
         }
     }
-    choose_needle(added, condition);
+    added->needle = choose_needle(added, condition);
     insert(filter, added);
     return NULL;
 }
@@ -412,7 +329,7 @@ struct record_filter *record_filter_new(struct mem *mem,
     struct record_filter *filter = mem_get(mem, sizeof(*filter));
     if (filter == NULL) return NULL;
     arena_init(&filter->arena, mem, 0);
-    arena_init(&filter->scratch, mem, JSON_BYTES_MAX);
+    arena_init(&filter->scratch, mem, 0);
     filter->decoder = *decoder;
     return filter;
 }

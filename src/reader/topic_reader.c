@@ -18,7 +18,7 @@ struct topic_reader *topic_reader_new(struct talk *talk, const struct topic_read
     reader->notices_end = &reader->notices;
     reader->metadata_due_ms = talk_now_ms(talk) + READER_METADATA_MS;
     arena_init(&reader->arena, talk->mem, 0);
-    arena_init(&reader->response, talk->mem, 0);
+    reader_fetch_init_arena(reader, &reader->frames, &reader->response);
     arena_init(&reader->metadata, talk->mem, 0);
     compress_work_init(&reader->work, talk->mem);
     return reader;
@@ -36,6 +36,9 @@ void topic_reader_free(struct topic_reader *reader)
     compress_work_free(&reader->work);
     arena_free(&reader->metadata);
     arena_free(&reader->response);
+    frame_memory_free(&reader->frames);
+    for (struct reader_fetch *fetch = reader->fetches; fetch != NULL; fetch = fetch->next)
+        frame_memory_free(&fetch->frames);
     arena_free(&reader->arena);
     mem_put(reader->talk->mem, reader, sizeof(*reader));
 }

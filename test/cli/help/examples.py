@@ -82,7 +82,7 @@ def topics_and_records():
         shell.example("topic list", "orders +3", "prices")
         node.cluster.create_topic("orders-copy", 3, 1)
         shell.example("produce", "2 records", "1 record", r"[1-9]\d* records")
-        shell.example("consume", "3 plums", "alice")
+        shell.example("consume", "3 plums", "alice", '"alice" = "2 apples"', "; 0 matched")
         shell.endless_example("consume", "2 apples")
         shell.example("consume", r"\d:\d alice=2 apples\n")
         shell.example("consume", r"\A.+\n.+\n")

@@ -25,6 +25,7 @@ SETTINGS = {"log.retention.ms": -1, "offsets.topic.num.partitions": 1, "group.in
 WORDS = ["order-17", "order-170", "ORDER-17", "Müller", "MÜLLER", "muller", "desk", "de\u017f\u212a", "a/b", 'say "tea"', "tea", "c:\\tea", "two\nlines", "🍵", "7", ""]
 NUMBERS = [7, 70, -7, 12.5, 7.0]
 NAMES = ["id", "name", "items", "sku", "a.b", "größe"]
+NEARLY_JSON = [b'{"id": 7, "name": %s' % rest for rest in (b'"tea\\u00', b'"\\x"}', b"07}", b"7.}", b"-}", b"7,}", b"[7,]}", b"7} 7", b"tru}", b"7]", b"-7e+1} ", b"NaN}", b"{}}")]
 HEADERS = [b"trace", b"retry", b"Trace", b"tea"]
 AVRO = json.dumps({"type": "record", "name": "Order", "fields": [
     {"name": "id", "type": "long"}, {"name": "price", "type": "double"}, {"name": "name", "type": ["null", "string"]},
@@ -86,11 +87,13 @@ def value_of(random, kind, has_headers):
         return Part(spell(random, {"pad": "." * random.choice([3000, 30000, 70000]), **document(random)})), ()
     if kind == "text":
         word = random.choice(WORDS).encode()
-        return Part(random.choice([None, word, b"\xff" + word, b"\0\0\0\0\0" + word, b"a M\\u00fcller " + word, b'{"id": 7, "name": "tea\\u00'])), ()
+        return Part(random.choice([None, word, b"\xff" + word, b"\0\0\0\0\0" + word, b"a M\\u00fcller " + word, random.choice(NEARLY_JSON)])), ()
     schema, payload, decoded = order(random)
     indexes = b"\0" * (schema == PROTOBUF_ID)
     if kind == "undecodable":
-        return Part(framed(UNKNOWN_ID, payload) if indexes else framed(schema, payload[:-1]), True), ()
+        flaws = [delimited(3, b"\x0a\x05cut"), delimited(3, delimited(1, b"\xff")), b"\x08"]
+        invalid = indexes + payload + random.choice(flaws) if indexes else payload[:-1]
+        return Part(framed(random.choice([schema, schema, UNKNOWN_ID]), invalid), True), ()
     if has_headers and random.random() < 0.3:
         return Part(payload, True, decoded), ((b"__value_schema_id", framed(schema, indexes)),)
     return Part(framed(schema, indexes + payload), True, decoded), ()
