@@ -12,7 +12,6 @@
 
 #include "admin/partition_io.h"
 #include "bench/lib/client.h"
-#include "reader/vector_state.h"
 #include "record/batch.h"
 #include "sys/memory.h"
 
@@ -78,7 +77,6 @@ static void search(struct floor *floor, struct view batches)
         struct record record;
         uint32_t used;
         if (!batch_crc_valid(&header, batch)) client_die("a CRC does not match");
-        vector_state_clear();
         struct view rest =
             decompress(floor, batch_codec(&header),
                        view_of(batch.data + BATCH_HEADER_BYTES, batch.size - BATCH_HEADER_BYTES));

@@ -3,7 +3,6 @@
 
 #include "client/aborted.h"
 #include "reader/reader_state.h"
-#include "reader/vector_state.h"
 
 #define STEP_BYTES (256u * 1024u)
 
@@ -93,7 +92,6 @@ static bool begin_batch(struct topic_reader *reader)
         fail_with_fault(reader, RECORD_CRC);
         return false;
     }
-    vector_state_clear();
     cursor->has_batches = batch_last_offset(header) >= partition->shown.next;
     if (is_hidden(reader) || !cursor->has_batches) {
         pass(&partition->shown, batch_last_offset(header));

@@ -8,6 +8,23 @@
 
 #include <isa-l/crc.h>
 
+/* isa-l 2.30's AVX-512 functions return without clearing the upper halves of the vector registers.
+ * Until that is done, SSE code can take four times as long. */
+#ifdef __x86_64__
+[[gnu::target("avx")]] static void clear_with_avx(void)
+{
+    __builtin_ia32_vzeroupper();
+}
+#endif
+
+static uint32_t after_vectors(uint32_t crc)
+{
+#ifdef __x86_64__
+    if (__builtin_cpu_supports("avx")) clear_with_avx();
+#endif
+    return crc;
+}
+
 uint32_t crc_32c_more(uint32_t crc, const void *bytes, size_t size_bytes)
 {
     assert(bytes != NULL || size_bytes == 0);
@@ -24,7 +41,7 @@ uint32_t crc_32c_more(uint32_t crc, const void *bytes, size_t size_bytes)
         at.taken += piece;
         size_bytes -= piece;
     }
-    return ~value;
+    return after_vectors(~value);
 }
 
 uint32_t crc_32c(const void *bytes, size_t size_bytes)
@@ -35,7 +52,7 @@ uint32_t crc_32c(const void *bytes, size_t size_bytes)
 uint32_t crc_32_more(uint32_t crc, const void *bytes, size_t size_bytes)
 {
     assert(bytes != NULL || size_bytes == 0);
-    return crc32_gzip_refl(crc, bytes, size_bytes);
+    return after_vectors(crc32_gzip_refl(crc, bytes, size_bytes));
 }
 
 uint32_t crc_32(const void *bytes, size_t size_bytes)
