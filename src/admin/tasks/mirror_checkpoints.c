@@ -45,10 +45,10 @@ struct view mirror_checkpoints_format(struct arena *arena, struct mirror_entry e
     if (state == NULL) return text;
     text = view_format(
         arena,
-        "%.*s mirror=%lld condition=%d differences=%u followed=%lld configs=%lld source=%.*s promoted=%lld access=%.*s",
+        "%.*s mirror=%lld condition=%d differences=%u followed=%lld configs=%lld source=%.*s promoted=%lld whole=%d access=%.*s",
         VIEW_ARG(text), (long long)state->mirror_id, (int)state->condition, state->differences,
         (long long)state->followed_ms, (long long)state->configs_hash, VIEW_ARG(state->source),
-        (long long)state->promoted_ms, VIEW_ARG(state->access));
+        (long long)state->promoted_ms, state->promoted_with_all, VIEW_ARG(state->access));
     if (report == NULL) return text;
     return view_format(
         arena,
@@ -114,6 +114,7 @@ static struct mirror_topic_state parse_state(struct view text)
                                        .configs_hash = number(text, "configs", 0),
                                        .source = field(text, "source"),
                                        .promoted_ms = number(text, "promoted", 0),
+                                       .promoted_with_all = number(text, "whole", 0) != 0,
                                        .access = field(text, "access")};
 }
 

@@ -76,7 +76,8 @@ struct mirror_topic_state {
     int64_t configs_hash; /* Of the source's configs when they were last copied; 0: unknown. */
     struct view source;   /* The id of the cluster that it is, or was, a copy of. Empty: unknown. */
     int64_t promoted_ms;  /* When it took over from that cluster, or 0. */
-    struct view access;   /* See copy/mirror/standby/origins.h. */
+    bool promoted_with_all; /* That promotion named no topics. */
+    struct view access;     /* See copy/mirror/standby/origins.h. */
 };
 
 /* What a mirror knows beyond single topics. */

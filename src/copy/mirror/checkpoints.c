@@ -267,6 +267,7 @@ int16_t mirror_store_promotion(struct mirror *mirror, const struct backup_state 
         const struct mirror_checkpoint none = {0};
         if (mirror_source_of(local).size > 0) stored.state.source = mirror_source_of(local);
         stored.state.promoted_ms = now_ms;
+        stored.state.promoted_with_all = mirror_has_whole_cluster(mirror->job);
         stored.state.access = VIEW_EMPTY;
         struct view text = mirror_checkpoints_format(
             step,

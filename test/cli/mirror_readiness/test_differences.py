@@ -249,6 +249,19 @@ def test_a_promotion_copies_a_group_that_it_names(prod, standby, options):
     assert committed(standby, "billing", "orders") == 1
 
 
+def test_a_drill_does_not_bring_back_a_deleted_topic(prod, standby, tmp_path):
+    create(prod, "audit")
+    mirror("run", prod, standby, "--once")
+    delete(prod, "audit")
+    dohle("mirror", "promote", "--without-source", "--yes", "-b", standby.address)
+    mirror("demote", prod, standby, "--force", "--yes", "--set-aside", tmp_path / "drill")
+    run_dohle("mirror", "run", "--once", "--from", prod.address, "-b", standby.address)
+    assert f"`dohle topic delete audit -b {standby.address}`" in mirror("status", prod, standby, status=1)
+    delete(standby, "audit")
+    mirror("run", prod, standby, "--once")
+    assert "ready for a failover" in mirror("status", prod, standby)
+
+
 def test_a_prefix_does_not_bring_back_a_deleted_topic(prod, standby):
     create(prod, "orders.old")
     mirror("run", prod, standby, "--once", "--topic", "orders*")

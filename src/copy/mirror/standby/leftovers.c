@@ -43,18 +43,22 @@ static enum copy_result find_users(struct mirror *mirror)
 
 /* ---- topics ---------------------------------------------------------------------------------- */
 
-/* A cluster that has never been in production may have topics of its own. A drill promotes its copy
- * after the source has taken over. */
+/* A topic is left over from a time in production, or from a promotion of the whole cluster that a
+ * demotion has undone. Any other is the standby's own, such as the copy of a drill. */
 static void find_topics(struct mirror *mirror)
 {
     struct takeover takeover = takeover_of_cluster(mirror);
-    if (takeover.by != TAKEOVER_BY_SOURCE || !mirror_has_whole_cluster(mirror->job)) return;
-    backup_foreach (topic, mirror->local.topics)
-        if (backup_config(topic, RESTORE_CONFIG).size == 0 &&
-            backup_find_topic(&mirror->source, topic->name) == NULL &&
-            mirror_checkpoints_of(&mirror->checkpoints, topic->name, topic->id).state.promoted_ms <
-                takeover.promoted_ms)
+    if (!mirror_has_whole_cluster(mirror->job)) return;
+    backup_foreach (topic, mirror->local.topics) {
+        struct mirror_topic_state state =
+            mirror_checkpoints_of(&mirror->checkpoints, topic->name, topic->id).state;
+        bool is_former =
+            (takeover.by == TAKEOVER_BY_SOURCE && state.promoted_ms < takeover.promoted_ms) ||
+            (state.promoted_with_all && view_equal(state.source, mirror->source.cluster_id));
+        if (is_former && backup_config(topic, RESTORE_CONFIG).size == 0 &&
+            backup_find_topic(&mirror->source, topic->name) == NULL)
             *BACKUP_ADD(&mirror->arena, mirror->leftovers.topics) = topic->name;
+    }
 }
 
 /* ---- group offsets --------------------------------------------------------------------------- */
