@@ -15,6 +15,7 @@
 #define ELECTION_MS   INT64_C(5000) /* A quorum that has no leader for longer has a problem. */
 #define POLL_FIRST_MS 10
 #define POLL_MAX_MS   200
+#define ATTEMPTS_MAX  3
 #define BROKER_NOTES  5 /* The others are for disks that will be full, and for topics. */
 
 /* The quorum at the first sample and at the last; NULL: it could not be described. */
@@ -497,12 +498,64 @@ static void check_once(struct talk *talk, int32_t only_broker, int32_t without, 
     (only_broker < 0 ? examine : examine_disks)(out);
 }
 
+static bool is_unchanged(const partition_metadata *before, const partition_metadata *now)
+{
+    bool same = before->leader_id == now->leader_id &&
+                before->replica_nodes.count == now->replica_nodes.count &&
+                before->isr_nodes.count == now->isr_nodes.count &&
+                before->offline_replicas.count == now->offline_replicas.count;
+    for (int32_t i = 0; same && i < now->isr_nodes.count; i++)
+        same = HAS_ID(before->isr_nodes, now->isr_nodes.items[i]);
+    return same;
+}
+
+/* With `node` >= 0, only the partitions that have a replica there now count. */
+static bool partitions_changed(const struct talk *talk,
+                               const struct metadata_response *before,
+                               int32_t node)
+{
+    for (int32_t t = 0; t < before->topics.count; t++) {
+        const topic_metadata *topic = &before->topics.items[t];
+        for (int32_t i = 0; i < topic->partitions.count; i++) {
+            const partition_metadata *old = &topic->partitions.items[i];
+            const partition_metadata *now =
+                talk_find_partition(talk, topic->name, old->partition_index);
+            if (now != NULL && !is_unchanged(old, now) &&
+                (node < 0 || HAS_ID(now->replica_nodes, node)))
+                return true;
+        }
+    }
+    return false;
+}
+
+static void report_unconfirmed(struct health *health, const char *reason)
+{
+    if (health->stop.node >= 0)
+        cluster_stop_add_unconfirmed(health, reason);
+    else
+        cluster_health_problem(health, HEALTH_NODE, "could not confirm the result: %s", reason);
+}
+
+/* A stalled partition also commits its records when the leader shrinks the ISR. So a check passes
+ * only if the metadata that it began with is still true at its end. */
 static void check(struct talk *talk, int32_t only_broker, int32_t without, struct health *out)
 {
     int64_t reserve_ms = talk_left_ms(talk) / 2;
-    check_once(talk, only_broker, without, out);
-    if (out->leader_moved && talk_backoff(talk, reserve_ms))
+    for (int attempt = 1;; attempt++) {
+        const struct metadata_response *before = talk->metadata;
         check_once(talk, only_broker, without, out);
+        if (attempt == 1 && out->leader_moved && talk_backoff(talk, reserve_ms)) continue;
+        if (only_broker >= 0 || (without < 0 ? out->problems : out->stop.count) > 0) return;
+        if (!talk_try_metadata_call(talk, &(struct talk_call){0})) {
+            report_unconfirmed(out, "no broker has sent the metadata again");
+            return;
+        }
+        if (!partitions_changed(talk, before, without)) return;
+        if (attempt == ATTEMPTS_MAX || talk_left_ms(talk) < MIN(reserve_ms, OBSERVE_MS)) {
+            report_unconfirmed(out, "a leader or an ISR has changed during the check");
+            return;
+        }
+    }
 }
 
 bool cluster_health_check(struct talk *talk, int32_t only_broker, struct health *out)

@@ -140,5 +140,15 @@ bool cluster_health_brokers_cannot_write(const struct health *health, int32_t id
 /* Has this node, as a broker, reported the condition of its directories? */
 bool cluster_health_brokers_know_disks(const struct health *health, int32_t node_id);
 
+static inline bool cluster_health_has_id(const int32_t *ids, int32_t count, int32_t id)
+{
+    for (int32_t i = 0; i < count; i++)
+        if (ids[i] == id) return true;
+    return false;
+}
+
+/* For a message's array of node ids. */
+#define HAS_ID(list, id) cluster_health_has_id((list).items, (list).count, id)
+
 /* A problem that has been counted has this name. */
 void cluster_health_name(struct health *health, enum problem problem);

@@ -29,15 +29,6 @@ struct outcome {
 
 #define FORMAT(health, ...) view_format(&(health)->talk->arena, __VA_ARGS__)
 
-static bool has_id(const int32_t *ids, int32_t count, int32_t id)
-{
-    for (int32_t i = 0; i < count; i++)
-        if (ids[i] == id) return true;
-    return false;
-}
-
-#define HAS(list, id) has_id((list).items, (list).count, id)
-
 /* It counts even without memory, when the result is NULL. */
 static struct stop_obstacle *add(struct health *health,
                                  enum stop_effect effect,
@@ -81,11 +72,11 @@ static const char *flaw_of(const struct health *health,
                            int32_t broker)
 {
     if (cluster_health_brokers_is_gone(health, broker)) return "is not available";
-    if (HAS(p->offline_replicas, broker)) return "is offline";
+    if (HAS_ID(p->offline_replicas, broker)) return "is offline";
     if (cluster_health_brokers_cannot_write(health, broker)) return "may be on a full or hung disk";
     if (cluster_health_has_doubt(health, topic, p->partition_index, broker))
         return "is damaged or returns errors";
-    return HAS(p->isr_nodes, broker) ? NULL : "is not in sync";
+    return HAS_ID(p->isr_nodes, broker) ? NULL : "is not in sync";
 }
 
 /* A reassignment can complete while the node is away, and then removes replicas from the ISR. It
@@ -100,16 +91,16 @@ static struct outcome outcome_after_move(struct health *health,
     int32_t node = health->stop.node;
     if (move == NULL) return now;
     if (now.cause == CAUSE_FEW_REPLICAS) now.cause = CAUSE_REASSIGNMENT;
-    if (now.cause != CAUSE_NONE || HAS(move->adding_replicas, node) ||
+    if (now.cause != CAUSE_NONE || HAS_ID(move->adding_replicas, node) ||
         move->adding_replicas.count < move->removing_replicas.count)
         return now;
     int32_t remaining = 0, replicas = p->replica_nodes.count - move->removing_replicas.count;
     for (int32_t i = 0; i < p->replica_nodes.count; i++) {
         int32_t id = p->replica_nodes.items[i];
-        if (HAS(move->adding_replicas, id) && cluster_health_brokers_is_gone(health, id))
+        if (HAS_ID(move->adding_replicas, id) && cluster_health_brokers_is_gone(health, id))
             return now;
-        remaining += id != node && !HAS(move->removing_replicas, id) &&
-                     (HAS(move->adding_replicas, id) || flaw_of(health, topic, p, id) == NULL);
+        remaining += id != node && !HAS_ID(move->removing_replicas, id) &&
+                     (HAS_ID(move->adding_replicas, id) || flaw_of(health, topic, p, id) == NULL);
     }
     if (remaining >= MIN(now.min_isr, replicas)) return now;
     now.cause = CAUSE_REASSIGNMENT;
@@ -130,7 +121,7 @@ static struct outcome outcome_of(struct health *health,
     for (int32_t i = 0; i < p->replica_nodes.count; i++) {
         int32_t id = p->replica_nodes.items[i];
         const char *flaw = flaw_of(health, topic, p, id);
-        has_flawed_member |= flaw != NULL && HAS(p->isr_nodes, id);
+        has_flawed_member |= flaw != NULL && HAS_ID(p->isr_nodes, id);
         if (id == node) continue;
         out.remaining += flaw == NULL;
         if (flaw == NULL && (leader < 0 || id == p->leader_id)) leader = id;
@@ -233,7 +224,7 @@ static void examine_topic(struct health *health, const topic_metadata *topic)
     } groups[STOP_EFFECTS * CAUSES] = {0};
     for (int32_t i = 0; i < topic->partitions.count; i++) {
         const partition_metadata *p = &topic->partitions.items[i];
-        if (!HAS(p->replica_nodes, health->stop.node)) continue;
+        if (!HAS_ID(p->replica_nodes, health->stop.node)) continue;
         struct outcome outcome = outcome_of(health, topic->name, p);
         if (outcome.cause == CAUSE_NONE) continue;
         struct group *group = &groups[(int)outcome.effect * CAUSES + (int)outcome.cause];
@@ -256,7 +247,8 @@ static bool has_replicas(const struct metadata_response *metadata, int32_t node)
 {
     for (int32_t t = 0; t < metadata->topics.count; t++)
         for (int32_t i = 0; i < metadata->topics.items[t].partitions.count; i++)
-            if (HAS(metadata->topics.items[t].partitions.items[i].replica_nodes, node)) return true;
+            if (HAS_ID(metadata->topics.items[t].partitions.items[i].replica_nodes, node))
+                return true;
     return false;
 }
 
@@ -390,6 +382,12 @@ void cluster_stop_examine(struct health *health)
                     VIEW("look up the id"),
                     zookeeper_mode(health->talk) ? VIEW("dohle cluster brokers")
                                                  : VIEW("dohle cluster quorum"));
+}
+
+void cluster_stop_add_unconfirmed(struct health *health, const char *reason)
+{
+    add_general(health, STOP_UNKNOWN, FORMAT(health, "could not confirm the result: %s", reason),
+                VIEW("try again"), wait_command(health));
 }
 
 void cluster_stop_put_json(struct json_writer *w, const struct cluster_stop *stop)

@@ -50,6 +50,9 @@ struct stop_remedy cluster_stop_remedy(int32_t replicas, int32_t min_isr, int32_
 /* Finds the obstacles for `health->stop.node`, after all other checks. */
 void cluster_stop_examine(struct health *health);
 
+/* Adds the obstacle that what the check has seen may be out of date. */
+void cluster_stop_add_unconfirmed(struct health *health, const char *reason);
+
 /* Sets `health->fragile_topics`, and notes them. A cluster with one broker has none. */
 void cluster_stop_note_topics(struct health *health);
 
