@@ -37,6 +37,7 @@ static bool covers(const entry *outer, const entry *inner)
     if (outer->pattern_type == ACL_LITERAL)
         return view_is(outer->resource_name, "*") ||
                (inner->pattern_type == ACL_LITERAL && view_equal(outer->resource_name, name));
+    if (inner->pattern_type == ACL_LITERAL && view_is(name, "*")) return false;
     name.size = MIN(name.size, outer->resource_name.size);
     return view_equal(outer->resource_name, name);
 }
@@ -265,6 +266,11 @@ static bool names_several(const entry *acl)
     return view_is(acl->principal, "User:*") || acl_groups_is_principal(acl->principal);
 }
 
+static bool may_share_a_login(const entry *a, const entry *b)
+{
+    return names_several(a) || names_several(b) || view_equal(a->principal, b->principal);
+}
+
 bool acls_deletion_widens_access(const entry *acl,
                                  const struct acls *others,
                                  const struct access_settings *settings)
@@ -273,8 +279,7 @@ bool acls_deletion_widens_access(const entry *acl,
     bool covered = false;
     for (const entry *other = others->items; other < others->items + others->count; other++) {
         covered |= covers(other, acl);
-        if (denies && (names_several(acl) || names_several(other)) && takes_away(acl, other))
-            return true;
+        if (denies && may_share_a_login(acl, other) && takes_away(acl, other)) return true;
     }
     /* Kafka hides its default. A needless DENY ACL does no harm, but a kept ALLOW ACL does. */
     return !covered && (settings->uncovered == ACCESS_DEFAULT_ALLOW ||

@@ -175,20 +175,38 @@ static void warn_about_kept(struct planner *p, bool keeps_denials)
             "a resource's last ACL is kept, because allow.everyone.if.no.acl.found would open the resource to everyone; give it another ACL with `dohle acl add`, and repeat this");
 }
 
+/* Sets `widens` for each selected ACL, and adds those that are kept to `after`. The second pass is
+ * for the DENY ACLs that restrict an ALLOW ACL which the first has kept. */
+static void find_widening(const struct planner *p,
+                          const struct acls *selected,
+                          struct acls *after,
+                          bool *widens)
+{
+    for (int pass = 0; pass < 2; pass++)
+        for (int32_t i = 0; i < selected->count; i++) {
+            const acl_entry *acl = &selected->items[i];
+            if (pass > 0 && (widens[i] || acl->permission_type != ACL_DENY)) continue;
+            widens[i] = acls_deletion_widens_access(acl, after, &p->settings);
+            if (widens[i] && !p->force) after->items[after->count++] = *acl;
+        }
+}
+
 static bool decide_acls(struct planner *p,
                         const struct acls *selected,
                         struct acls_changes *changes)
 {
     bool keeps_denials = false;
     bool lifts_denials = false;
-    for (const acl_entry *acl = selected->items; acl < selected->items + selected->count; acl++) {
-        bool widens = acls_deletion_widens_access(acl, &changes->after, &p->settings);
-        bool kept = widens && !p->force;
+    bool *widens = talk_get(p->talk, (size_t)selected->count * sizeof(*widens));
+    if (widens == NULL) return false;
+    find_widening(p, selected, &changes->after, widens);
+    for (int32_t i = 0; i < selected->count; i++) {
+        const acl_entry *acl = &selected->items[i];
+        bool kept = widens[i] && !p->force;
         bool denies = acl->permission_type == ACL_DENY;
-        struct acls *to = kept ? &changes->after : &changes->deleted;
-        to->items[to->count++] = *acl;
+        if (!kept) changes->deleted.items[changes->deleted.count++] = *acl;
         keeps_denials |= kept && denies;
-        lifts_denials |= widens && !kept && denies;
+        lifts_denials |= widens[i] && !kept && denies;
         p->plan->keeps_grants |= kept && !denies;
         if (!add(p, (struct removal_item){REMOVAL_ACL, kept ? REMOVAL_KEPT : REMOVAL_PLANNED,
                                           .acl = acl}))

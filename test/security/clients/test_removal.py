@@ -85,6 +85,17 @@ def test_a_last_acl_is_kept_if_its_resource_would_be_open():
         assert "opens it to everyone" in cluster.dohle("acl remove User:bob --force --dry-run").stderr
 
 
+def test_a_deny_that_restricts_a_kept_allow_is_kept():
+    with Secured({"allow.everyone.if.no.acl.found": "true"}, combined=["dohle"]) as cluster:
+        run(cluster.start(), "acl add User:bob read topic:pay --prefixed", "acl add User:bob read,write topic:payroll --deny",
+            "acl add User:alice read topic:payroll", "acl add User:bob read group:*", "acl add User:alice read group:* --prefixed")
+        for command in "acl remove User:bob", "user delete bob --purge":
+            assert "a DENY ACL is kept" in cluster.dohle(f"{command} --yes", status=1).stderr
+            assert [acl for acl in acls(cluster) if "bob" in acl] == ["ALLOW User:bob READ *", "ALLOW User:bob READ pay", "DENY User:bob READ payroll"]
+        run(cluster, "acl add User:alice read topic:pay --prefixed", "acl add User:alice read group:*", "acl remove User:bob --yes")
+        assert not any("bob" in acl for acl in acls(cluster))
+
+
 def test_a_token_that_cannot_be_ended_keeps_the_restrictions(cluster):
     run(cluster, "user set bob", "acl add User:carol read topic:orders", "acl add User:carol write topic:orders --deny",
         "acl add User:carol create-tokens user:User:bob", "quota set --user carol producer_byte_rate=999999")
