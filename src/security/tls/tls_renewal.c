@@ -81,31 +81,84 @@ static bool check_certificates(const struct tls_context *old,
     return true;
 }
 
-/* A chain may become shorter only if it still leads to a root that is known. */
-static bool keeps_chain(const struct tls_context *old,
-                        const struct path *before,
-                        const struct path *after)
+static X509 *end_of(const struct path *path)
 {
-    X509 *end = after->certificates[after->length - 1];
-    X509 *old_end = before->certificates[before->length - 1];
-    if (after->length >= before->length || X509_issuer_name_cmp(end, old_end) == 0) return true;
-    X509 *root = tls_issuer_among(old->trust.trusted, end);
-    return X509_self_signed(root != NULL ? root : end, 1) == 1;
+    return path->certificates[path->length - 1];
 }
 
-/* Both keystores have the same number of keys. */
+static bool is_self_signed(X509 *certificate)
+{
+    return X509_self_signed(certificate, 1) == 1;
+}
+
+/* A chain may become shorter only if it still leads to a root. */
+static bool is_cut_off(const struct tls_context *old,
+                       const struct path *before,
+                       const struct path *after)
+{
+    X509 *end = end_of(after);
+    if (after->length >= before->length || X509_issuer_name_cmp(end, end_of(before)) == 0)
+        return false;
+    return !is_self_signed(tls_issuer_among(old->trust.trusted, end) ?: end);
+}
+
+/* Anybody can give a self-signed certificate the name of the old CA, so its name proves nothing. */
+static bool is_known_root(const struct tls_context *old, const struct path *before, X509 *root)
+{
+    for (int i = 0; i < sk_X509_num(old->trust.trusted); i++)
+        if (X509_cmp(sk_X509_value(old->trust.trusted, i), root) == 0) return true;
+    return is_in_use(old, root) || tls_is_issuer(root, end_of(before));
+}
+
+static bool keeps_ca(const struct tls_context *old,
+                     const struct path *before,
+                     const struct path *after)
+{
+    if (is_self_signed(end_of(after))) {
+        if (after->length == 1 && is_self_signed(before->certificates[0])) return true;
+        if (!is_known_root(old, before, end_of(after))) return false;
+    }
+    for (int i = 0; i < after->length; i++)
+        if (X509_issuer_name_cmp(after->certificates[i], end_of(before)) == 0 ||
+            (i > 0 && is_in_use(old, after->certificates[i])))
+            return true;
+    return false;
+}
+
+static bool system_verifies(const struct tls_context *context, X509 *leaf)
+{
+    X509_STORE *store = X509_STORE_new();
+    X509_STORE_CTX *verifier = X509_STORE_CTX_new();
+    bool verifies = store != NULL && verifier != NULL && X509_STORE_set_default_paths(store) == 1 &&
+                    X509_STORE_CTX_init(verifier, store, leaf, context->chains) == 1 &&
+                    X509_verify_cert(verifier) == 1;
+    X509_STORE_CTX_free(verifier);
+    X509_STORE_free(store);
+    return verifies;
+}
+
+/* Both keystores have the same number of keys. Unless a trial verifies the chain, only the old
+ * chain and the system's CAs tell what peers trust. */
 static bool check_chains(const struct tls_context *old,
                          const struct tls_context *next,
+                         bool has_trial,
                          struct tls_error *error)
 {
     for (int i = 0; i < sk_X509_num(next->leaves); i++) {
         struct path before = path_of(old, sk_X509_value(old->leaves, i));
         struct path after = path_of(next, sk_X509_value(next->leaves, i));
         struct tls_certificate end;
-        if (keeps_chain(old, &before, &after)) continue;
-        tls_describe(after.certificates[after.length - 1], &end);
-        return tls_fail(error, "the chain is shorter than before, and lacks the certificate of %s",
-                        end.issuer);
+        bool cut_off = is_cut_off(old, &before, &after);
+        if (!cut_off && (has_trial || keeps_ca(old, &before, &after))) continue;
+        if (!has_trial && system_verifies(next, after.certificates[0])) continue;
+        tls_describe(end_of(&after), &end);
+        if (cut_off)
+            return tls_fail(error,
+                            "the chain is shorter than before, and lacks the certificate of %s",
+                            end.issuer);
+        if (after.length == 1 && is_self_signed(end_of(&after)))
+            return tls_fail(error, "the certificate is self-signed, and the previous one was not");
+        return tls_fail(error, "the chain leads to another CA than before, %s", end.issuer);
     }
     return true;
 }
@@ -225,8 +278,10 @@ static enum tls_renewal check(struct trials *trials, struct tls_error *error)
     if (!passes(trials, next, next, "a peer with the same truststore would refuse this node",
                 error))
         return trials->role->client ? TLS_RENEWAL_UNUSABLE : TLS_RENEWAL_DOUBTFUL;
+    bool has_trial = trials->applies[TRIAL_SERVER] || trials->applies[TRIAL_CLIENT];
     bool safe = tls_context_may_replace(old, next, error) &&
-                check_principal(trials, principal, error) && check_chains(old, next, error) &&
+                check_principal(trials, principal, error) &&
+                check_chains(old, next, has_trial, error) &&
                 passes(trials, old, next,
                        "a peer with the previous truststore would refuse this node", error) &&
                 passes(trials, next, old,
