@@ -75,7 +75,8 @@ void group_keep_topics(struct group_description *d,
                        bool (*is_wanted)(const void *context, struct view topic),
                        const void *context);
 
-/* The records that were deleted before the group consumed them. Needs group_load_ages(). */
+/* The offsets that were deleted before the group reached them. Some may have been transaction
+ * markers or gaps, so it is an upper bound of the records. Needs group_load_ages(). */
 static inline int64_t group_expired(const struct offset_row *row)
 {
     return row->committed >= 0 && row->start > row->committed ? row->start - row->committed : 0;
@@ -123,6 +124,9 @@ MUST_USE bool group_load_ages(struct talk *talk,
                               size_t count,
                               enum group_detail detail);
 
+/* Whether this row should have an age, and has none. */
+bool group_lacks_age(const struct group_description *d, uint32_t row);
+
 struct group_age {
     int64_t age_ms; /* The largest; -1: none is known, or only 0 beside unknown ones. */
     const struct offset_row *row; /* Its row. */
@@ -136,7 +140,13 @@ static inline double group_lag_seconds(struct group_age age)
     return age.unknown > 0 ? -1 : (double)age.age_ms / 1e3;
 }
 
-/* The members of a JSON object that sum up the group's lag. Those that are unknown are left out. */
+/* Warns once if the age of a partition is unknown in any of the groups. */
+void group_warn_of_unknown_ages(struct talk *talk,
+                                const struct group_description *groups,
+                                size_t count);
+
+/* The members of a JSON object that sum up the group's lag. `lagSeconds` is null if it is unknown;
+ * the others are then left out. */
 struct json_writer;
 void group_put_totals(struct json_writer *w, const struct group_description *d);
 

@@ -153,29 +153,50 @@ bool group_load_ages(struct talk *talk,
     return true;
 }
 
+bool group_lacks_age(const struct group_description *d, uint32_t row)
+{
+    const struct offset_row *at = &d->offsets.items[row];
+    return d->ages_ms[row] < 0 && (at->error != KAFKA_NONE || next_offset(d, at) >= 0);
+}
+
 struct group_age group_oldest(const struct group_description *d)
 {
     struct group_age oldest = {.age_ms = -1};
     for (uint32_t i = 0; d->ages_ms != NULL && i < d->offsets.count; i++) {
-        const struct offset_row *row = &d->offsets.items[i];
-        bool is_missing = row->error != KAFKA_NONE || next_offset(d, row) >= 0;
-        oldest.unknown += d->ages_ms[i] < 0 && is_missing;
+        oldest.unknown += group_lacks_age(d, i);
         if (d->ages_ms[i] <= oldest.age_ms) continue;
         oldest.age_ms = d->ages_ms[i];
-        oldest.row = row;
+        oldest.row = &d->offsets.items[i];
     }
     if (oldest.unknown > 0 && oldest.age_ms == 0) oldest.age_ms = -1;
     return oldest;
 }
 
+void group_warn_of_unknown_ages(struct talk *talk,
+                                const struct group_description *groups,
+                                size_t count)
+{
+    size_t unknown = 0;
+    for (size_t i = 0; i < count; i++)
+        unknown += group_oldest(&groups[i]).unknown;
+    if (unknown > 0)
+        talk_report(
+            talk, TALK_WARNING,
+            "the lag in seconds is unknown for %zu partition%s, because the next record has "
+            "no timestamp or could not be read",
+            unknown, unknown == 1 ? "" : "s");
+}
+
 void group_put_totals(struct json_writer *w, const struct group_description *d)
 {
     struct group_lag lag = group_total_lag(&d->offsets);
-    double seconds = group_lag_seconds(group_oldest(d));
+    struct group_age oldest = group_oldest(d);
+    double seconds = group_lag_seconds(oldest);
     if (d->owners == NULL) return;
     JSON_PUT(w,
              JSON_IF(lag.unknown == 0 && !lag.never_committed, JSON_INT("totalLag", lag.records)),
              JSON_IF(seconds >= 0, JSON_FIXED("lagSeconds", seconds, 3)),
+             JSON_IF(oldest.unknown > 0, JSON_NULL("lagSeconds")),
              JSON_IF(lag.expired > 0, JSON_INT("expiredRecords", lag.expired)),
              JSON_IF(lag.uncommitted > 0, JSON_UINT("uncommittedPartitions", lag.uncommitted)),
              JSON_IF(lag.waiting > 0, JSON_INT("uncommittedRecords", lag.waiting)));

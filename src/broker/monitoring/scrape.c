@@ -53,7 +53,13 @@ struct scrape_topic *scrape_topic(struct scrape *scrape, struct view name)
 struct scrape_partition *scrape_partition(struct scrape *scrape, struct view topic, int32_t index)
 {
     struct scrape_topic *owner = scrape_topic(scrape, topic);
-    if (owner == NULL) return NULL;
+    return owner == NULL ? NULL : scrape_partition_in(scrape, owner, index);
+}
+
+struct scrape_partition *scrape_partition_in(struct scrape *scrape,
+                                             struct scrape_topic *owner,
+                                             int32_t index)
+{
     const uintptr_t key[] = {(uintptr_t)owner, (uintptr_t)index};
     struct scrape_partition *partition =
         scrape_entry(scrape, &scrape->partitions, view_of(key, sizeof(key)), sizeof(*partition));

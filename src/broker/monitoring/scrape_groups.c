@@ -29,19 +29,36 @@ static void lag_add(struct scrape_lag *lag, int64_t records)
     if (records > 0) lag->records += MIN(records, INT64_MAX - lag->records);
 }
 
-/* Of the group whose offsets are being read. `offset` is -1 if it has none for the partition. */
+/* The lag of the group whose offsets are being read. NULL: the partition does not exist. Most
+ * groups read one topic, so it remembers the last. */
+static struct scrape_lag *current_lag(struct scrape *scrape, struct view topic, int32_t index)
+{
+    struct scrape_lag *lag = scrape->last_lag;
+    if (lag != NULL && lag->group == scrape->unread && view_equal(lag->topic->node.key, topic))
+        return image_partition(scrape->last_topic, index) != NULL ? lag : NULL;
+    const struct image_topic *known = image_topic(scrape->node->image, topic);
+    if (known == NULL || image_partition(known, index) == NULL) return NULL;
+    struct scrape_topic *entry = scrape_topic(scrape, topic);
+    scrape->last_topic = known;
+    scrape->last_lag = entry == NULL ? NULL : lag_of(scrape, &scrape->lags, scrape->unread, entry);
+    return scrape->last_lag;
+}
+
+/* `offset` is -1 if the group has none for the partition. Its position is then not known: a
+ * consumer that starts at the end commits nothing until a record arrives. */
 static void add_position(struct scrape *scrape, struct view topic, int32_t index, int64_t offset)
 {
-    const struct image_topic *known = image_topic(scrape->node->image, topic);
+    struct scrape_lag *lag = current_lag(scrape, topic, index);
     scrape->items++;
-    if (known == NULL || image_partition(known, index) == NULL) return;
-    struct scrape_partition *partition = scrape_partition(scrape, topic, index);
+    if (lag == NULL) return;
+    struct scrape_partition *partition = scrape_partition_in(scrape, lag->topic, index);
     if (partition == NULL || partition->last_group == scrape->unread) return;
     partition->last_group = scrape->unread;
-    struct scrape_lag *lag = lag_of(scrape, &scrape->lags, scrape->unread, partition->topic);
-    if (lag == NULL) return;
-    lag->has_commit |= offset >= 0;
-    lag->uncommitted += offset < 0;
+    if (offset < 0) {
+        lag->uncommitted++;
+        return;
+    }
+    lag->has_commit = true;
     if (partition->high_watermark >= 0 && offset >= partition->high_watermark) return;
     struct scrape_commit *commit = arena_take(&scrape->arena, sizeof(*commit));
     if (commit == NULL) return;
@@ -126,6 +143,7 @@ static bool read_offsets(struct scrape *scrape)
 
 bool scrape_groups(struct scrape *scrape)
 {
+    scrape->last_lag = NULL;
     while (list_groups(scrape) || read_offsets(scrape))
         if (++scrape->items >= SCRAPE_STEP_ITEMS) return false;
     scrape->part = 0;
@@ -158,10 +176,7 @@ static void add_commits(const struct scrape *scrape, const struct scrape_partiti
     for (const struct scrape_commit *at = partition->commits; at != NULL; at = at->next) {
         struct scrape_lag *lag = at->lag;
         struct record_time time;
-        if (partition->high_watermark < 0) {
-            lag->unknown |= at->offset >= 0;
-            lag->age_unknown = true;
-        }
+        lag->unknown |= partition->high_watermark < 0;
         if (!scrape_is_behind(partition, at)) continue;
         if (scrape_has_own_time(at, &last_offset))
             age_ms = record_time_next(&times, &time)
@@ -169,7 +184,6 @@ static void add_commits(const struct scrape *scrape, const struct scrape_partiti
                          : -1;
         lag->age_unknown |= age_ms < 0;
         lag->age_ms = MAX(lag->age_ms, age_ms);
-        if (at->offset < 0) continue;
         int64_t expired = MAX(partition->log_start - at->offset, 0);
         lag->expired += MIN(expired, INT64_MAX - lag->expired);
         lag_add(lag, partition->high_watermark - at->offset - expired);

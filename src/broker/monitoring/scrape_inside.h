@@ -78,13 +78,13 @@ struct scrape_lag {
 struct scrape_commit {
     struct scrape_commit *next; /* Of the partition. */
     struct scrape_lag *lag;
-    int64_t offset; /* -1: a member holds the partition, and has committed nothing. */
+    int64_t offset;
 };
 
 static inline bool scrape_is_behind(const struct scrape_partition *partition,
                                     const struct scrape_commit *commit)
 {
-    return MAX(commit->offset, 0) < partition->high_watermark;
+    return commit->offset < partition->high_watermark;
 }
 
 /* For a walk over the commits that are behind: adjacent ones with the same offset share an element
@@ -92,7 +92,7 @@ static inline bool scrape_is_behind(const struct scrape_partition *partition,
 static inline bool scrape_has_own_time(const struct scrape_commit *commit, int64_t *last_offset)
 {
     int64_t before = *last_offset;
-    *last_offset = MAX(commit->offset, 0);
+    *last_offset = commit->offset;
     return *last_offset != before;
 }
 
@@ -125,6 +125,8 @@ struct scrape {
     int64_t opening_until_ms;         /* and are waited for until then. 0: not waiting. */
     int64_t late_ms;                  /* transaction.max.timeout.ms */
     struct scrape_group *unread;      /* Groups of this shard whose offsets are still to be read. */
+    struct scrape_lag *last_lag;      /* Of the last offset that this step has read, */
+    const struct image_topic *last_topic; /* and its topic. */
 
     /* ListOffsets requests; for the first shard. */
     bool with_lag;
@@ -190,6 +192,9 @@ static inline void scrape_max(struct scrape *scrape, enum collected metric, doub
 void *scrape_entry(struct scrape *scrape, struct map *map, struct view key, size_t size_bytes);
 struct scrape_topic *scrape_topic(struct scrape *scrape, struct view name);
 struct scrape_partition *scrape_partition(struct scrape *scrape, struct view topic, int32_t index);
+struct scrape_partition *scrape_partition_in(struct scrape *scrape,
+                                             struct scrape_topic *owner,
+                                             int32_t index);
 
 /* Continue the sweep of a map, or start one; the context of `visit` is the scrape. True: it ended.
  */

@@ -75,13 +75,14 @@ static bool read_times(struct scrape *scrape, struct scrape_partition *partition
 static bool read_topic(const struct leader_call *call,
                        const struct list_offsets_response_list_offsets_topic_response *topic)
 {
+    struct scrape_topic *owner = scrape_topic(call->scrape, topic->name);
     bool pending = false;
-    for (int32_t i = 0; i < topic->partitions.count; i++) {
+    for (int32_t i = 0; owner != NULL && i < topic->partitions.count; i++) {
         const struct list_offsets_response_list_offsets_partition_response *item =
             &topic->partitions.items[i];
         if (item->error_code != KAFKA_NONE) continue;
         struct scrape_partition *partition =
-            scrape_partition(call->scrape, topic->name, item->partition_index);
+            scrape_partition_in(call->scrape, owner, item->partition_index);
         if (partition == NULL) continue;
         if (call->round == SCRAPE_HIGH_WATERMARKS) {
             partition->high_watermark = item->offset;
@@ -147,6 +148,9 @@ static void send_call(struct scrape *scrape, struct lookup *lookups, uint32_t co
     struct list_offsets_request_list_offsets_partition *item =
         arena_get(&scrape->arena, matching * sizeof(*item));
     if (call == NULL || topics == NULL || item == NULL) return;
+    struct list_offsets_request_list_offsets_partition blank;
+    wire_struct_defaults(&wire_list_offsets_request_list_offsets_partition_shape, &blank);
+    blank.timestamp = scrape->round == SCRAPE_TIMES ? EARLIEST_OFFSET : LATEST_OFFSET;
     int32_t used = 0;
     for (uint32_t i = 0; i < count; i++) {
         const struct scrape_partition *partition = lookups[i].partition;
@@ -156,9 +160,8 @@ static void send_call(struct scrape *scrape, struct lookup *lookups, uint32_t co
             topics[used++].partitions.items = item;
         }
         topics[used - 1].partitions.count++;
-        wire_struct_defaults(&wire_list_offsets_request_list_offsets_partition_shape, item);
+        *item = blank;
         item->partition_index = partition->index;
-        item->timestamp = scrape->round == SCRAPE_TIMES ? EARLIEST_OFFSET : LATEST_OFFSET;
         if (scrape->round == SCRAPE_TIMES) item->tags = times_request(scrape, partition);
         item++;
         lookups[i].partition = NULL;

@@ -181,7 +181,7 @@ static bool lag_is_known(const void *entry)
 
 static bool age_is_known(const void *entry)
 {
-    return !((const struct scrape_lag *)entry)->age_unknown;
+    return lag_is_known(entry) && !((const struct scrape_lag *)entry)->age_unknown;
 }
 
 static bool has_expired(const void *entry)
@@ -259,7 +259,7 @@ static void put_lags(struct scrape *scrape,
         put_series(out, name, "group", lag->group->node.key, GROUP_LABEL_BYTES);
         broker_put_label(out, "topic", lag->topic->node.key);
         if (metric == COLLECTED_GROUP_LAG_SECONDS)
-            out_format(out, "} %.3f\n", (double)lag->age_ms / 1e3);
+            out_format(out, "} %" PRId64 ".%03d\n", lag->age_ms / 1000, (int)(lag->age_ms % 1000));
         else if (metric == COLLECTED_GROUP_UNCOMMITTED_PARTITIONS)
             out_format(out, "} %u\n", lag->uncommitted);
         else

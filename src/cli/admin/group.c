@@ -10,12 +10,15 @@
 static struct view lag_text(char cell[TABLE_CELL_BYTES], const struct group_description *d)
 {
     struct group_lag lag = group_total_lag(&d->offsets);
-    double seconds = group_lag_seconds(group_oldest(d));
+    struct group_age oldest = group_oldest(d);
+    double seconds = group_lag_seconds(oldest);
     if (d->owners == NULL || lag.unknown > 0) return VIEW("lag unknown");
     if (d->offsets.count == 0) return VIEW("no offsets");
     struct view age = seconds > 0 ? TABLE_CELL(", %.0f s", seconds) : VIEW_EMPTY;
-    struct view expired =
-        lag.expired > 0 ? TABLE_CELL(", %lld expired unread", (long long)lag.expired) : VIEW_EMPTY;
+    if (oldest.unknown > 0) age = VIEW(", seconds unknown");
+    struct view expired = lag.expired > 0
+                              ? TABLE_CELL(", up to %lld expired unread", (long long)lag.expired)
+                              : VIEW_EMPTY;
     return table_format(cell, "%s %lld%.*s%.*s",
                         lag.never_committed ? "no commit, lag up to" : "lag",
                         (long long)(lag.never_committed ? lag.waiting : lag.records), VIEW_ARG(age),
@@ -59,6 +62,7 @@ static int list(struct talk *talk)
             complete = complete && group_total_lag(&d->offsets).unknown == 0;
         list_print(talk->cli, &list.items[i], d);
     }
+    if (complete && with_lag) group_warn_of_unknown_ages(talk, list.groups, list.count);
     if (complete && list.count == 0 && !cli_has(talk->cli, "json"))
         fputs("no groups\n", talk->cli->errors);
     return complete ? CLI_OK : CLI_FAILED;

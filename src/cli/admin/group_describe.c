@@ -118,7 +118,8 @@ static void text_expired(struct out *out, const struct offset_row *row)
 {
     int64_t count = group_expired(row);
     if (count == 0) return;
-    out_format(out, "expired unread: %lld record%s of ", (long long)count, count == 1 ? "" : "s");
+    out_format(out, "expired unread: up to %lld record%s of ", (long long)count,
+               count == 1 ? "" : "s");
     out_escaped(out, row->topic);
     out_format(out, "-%d, offsets %lld to %lld\n", row->partition, (long long)row->committed,
                (long long)row->start - 1);
@@ -139,7 +140,10 @@ static void text_offsets(struct talk *talk, const struct group_description *d)
         put_offset(out, " ", row->committed);
         put_offset(out, "  ", row->end);
         put_offset(out, "  ", row->lag);
-        put_offset(out, "  ", rounded_seconds(d->ages_ms[i]));
+        if (group_lacks_age(d, i))
+            out_text(out, "  unknown");
+        else
+            put_offset(out, "  ", rounded_seconds(d->ages_ms[i]));
         if (d->owners[i] != NULL) {
             out_text(out, "  ");
             out_escaped(out, d->owners[i]->id);
@@ -221,6 +225,7 @@ static void json(struct talk *talk, const char *group, const struct group_descri
             JSON_IF(row->end >= 0, JSON_INT("end", row->end)),
             JSON_IF(row->lag >= 0, JSON_INT("lag", row->lag)),
             JSON_IF(d->ages_ms[i] >= 0, JSON_FIXED("lagSeconds", (double)d->ages_ms[i] / 1e3, 3)),
+            JSON_IF(group_lacks_age(d, i), JSON_NULL("lagSeconds")),
             JSON_IF(group_expired(row) > 0, JSON_INT("expiredRecords", group_expired(row))));
     }
     JSON_PUT(&w, JSON_END);
@@ -240,12 +245,7 @@ static bool describe(struct talk *talk, const char *group)
     else
         text(talk, group, &d);
     complete = offsets_report(talk, &d.offsets) && complete;
-    uint32_t unknown = group_oldest(&d).unknown;
-    if (complete && unknown > 0)
-        talk_report(talk, TALK_WARNING,
-                    "the lag in seconds is missing for %u partition%s, because the next record has "
-                    "no timestamp or could not be read",
-                    unknown, unknown == 1 ? "" : "s");
+    if (complete) group_warn_of_unknown_ages(talk, &d, 1);
     return complete;
 }
 

@@ -152,14 +152,25 @@ def expired_records(cluster):
         expect_ages(cluster, {"overtaken": age})
         group = describe(cluster, "overtaken")
         assert (group["totalLag"], group["expiredRecords"], group["offsets"][0]["expiredRecords"]) == (4 - start, start, start), group
-        assert f"expired unread: {start} records of brief-0, offsets 0 to {start - 1}\n" in dohle(cluster, "group", "describe", "overtaken").stdout
+        assert f"expired unread: up to {start} records of brief-0, offsets 0 to {start - 1}\n" in dohle(cluster, "group", "describe", "overtaken").stdout
+
+
+def an_expired_marker(cluster):
+    """The group has read every record, but the log no longer shows that."""
+    cluster.create_topic("marked", 1, 1)
+    write_transactional(cluster, "marked", 9000, 9)
+    end_transaction(cluster, "marked", 9, True)
+    commit(cluster, "before-marker", {"marked": [1]})
+    assert not topic_calls.errors_of(cluster.leader("marked").request(*topic_calls.delete_records("marked", [0], 2)))
+    assert "expired unread: up to 1 record of marked-0" in dohle(cluster, "group", "describe", "before-marker").stdout
+    assert "lag 0, up to 1 expired unread\n" in dohle(cluster, "group", "list", "--lag").stdout
 
 
 def a_group_without_a_commit(cluster):
     cluster.create_topic("poison", 2, 1)
     write(cluster, "poison", aged(*[9000] * 500))
     join(cluster, "first-record", "poison", [0, 1])
-    expect_ages(cluster, {"first-record": 9000})
+    expect_ages(cluster, {"first-record": 9000}, (from_describe, from_list, from_top) + (from_console,) * (cluster[1].kind == "dohle"))
     group = describe(cluster, "first-record")
     assert (group.get("totalLag"), group["uncommittedPartitions"], group["uncommittedRecords"]) == (None, 2, 500), group
     assert "total lag: up to 500; the group has committed no offset\n" in dohle(cluster, "group", "describe", "first-record").stdout

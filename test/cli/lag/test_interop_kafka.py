@@ -24,6 +24,6 @@ def test_kafka(cluster, scenario):
 def test_the_lag_in_seconds_needs_read(cluster):
     done = lagging.watch_without_read(cluster)
     group = json.loads(done.stdout)
-    assert (group["totalLag"], group.get("lagSeconds")) == (1, None) and 'needs Read on the topic "open"' in done.stderr, done
+    assert (group["totalLag"], group["lagSeconds"]) == (1, None) and 'needs Read on the topic "open"' in done.stderr, done
     cluster.grant(acl("alice", "Read Topic open"))
     assert 100 <= lagging.describe(cluster, "watched", user="alice")["lagSeconds"] < 90000

@@ -36,12 +36,27 @@ def test_expired_records(cluster):
     assert lagging.console_groups(cluster, ["overtaken"])["overtaken"]["lag"]["expired"] == 4
 
 
+def test_an_expired_marker(cluster):
+    lagging.an_expired_marker(cluster)
+
+
 def test_a_group_without_a_commit(cluster):
     lagging.a_group_without_a_commit(cluster)
     labels = '{group="first-record",topic="poison"}'
-    expect(cluster[1], {"group_lag" + labels: None, "group_uncommitted_partitions" + labels: 2})
+    expect(cluster[1], {"group_lag" + labels: None, "group_lag_seconds" + labels: None, "group_uncommitted_partitions" + labels: 2})
     group = lagging.console_groups(cluster, ["first-record"])["first-record"]
     assert ({row["topic"] for row in group["positions"]}, group["lag"]["neverCommitted"], group["lag"]["waiting"]) == ({"poison"}, True, 500)
+
+
+def test_a_partition_without_a_commit_is_not_in_the_lag_of_the_alert(cluster):
+    cluster.create_topic("quiet", 2, 1)
+    for partition in 0, 1:
+        write(cluster, "quiet", aged(900000), partition=partition)
+    commit(cluster, "from-latest", {"quiet": [1]})
+    join(cluster, "from-latest", "quiet", [0, 1])
+    labels, found = '{group="from-latest",topic="quiet"}', scrape(cluster[1])
+    assert [found[f"group_{name}{labels}"] for name in ("lag", "lag_seconds", "uncommitted_partitions")] == [0, 0, 1]
+    assert found["group_lag_max_seconds"] < 900000
 
 
 def test_other_types_of_groups(cluster):
@@ -55,7 +70,8 @@ def test_other_types_of_groups(cluster):
         request = {"GroupId": kind, "MemberId": "m", "RebalanceTimeoutMs": 60000, **fields}
         wait_for("an assignment", lambda kind=kind, version=version, request=request: not coordinator(cluster, kind).request(
             f"{kind}GroupHeartbeat", version, request)["ErrorCode"] and describe(cluster, kind)["offsets"])
-        expect_ages(cluster, {kind: 9000}, (from_describe, lagging.from_list, from_metrics))
+        expect_ages(cluster, {kind: 9000}, (from_describe, lagging.from_list))
+        expect(cluster[1], {f'group_uncommitted_partitions{{group="{kind}",topic="typed"}}': 1})
     request = {"GroupId": "shared", "Topics": [{"TopicName": "typed", "Partitions": [{"StartOffset": 1}]}]}
     wait_for("the share group", lambda: not topic_calls.errors_of(cluster.request("AlterShareGroupOffsets", 0, request)))
     expect_ages(cluster, {"shared": 8000}, (from_describe, lagging.from_list, lagging.from_top, lagging.from_console))
@@ -67,6 +83,12 @@ def test_a_record_without_a_timestamp(cluster):
     commit(cluster, "timeless", {"timeless": [0]})
     done = dohle(cluster, "group", "describe", "timeless")
     assert "total lag: 1\nlag in seconds: unknown\n" in done.stdout and "no timestamp" in done.stderr, done
+    assert " 0  1  1  unknown\n" in done.stdout, done
+    listed = dohle(cluster, "group", "list", "--lag")
+    assert " lag 1, seconds unknown\n" in listed.stdout and listed.stderr == done.stderr.replace("describe", "list"), listed
+    [in_list] = (group for group in map(json.loads, dohle(cluster, "group", "list", "--lag", "--json").stdout.splitlines()) if group["group"] == "timeless")
+    group = describe(cluster, "timeless")
+    assert [part["lagSeconds"] for part in (in_list, group, *group["offsets"])] == [None] * 3
     expect(cluster[1], {'group_lag{group="timeless",topic="timeless"}': 1, 'group_lag_seconds{group="timeless",topic="timeless"}': None})
 
 
