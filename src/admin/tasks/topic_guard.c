@@ -5,6 +5,7 @@
 #include "core/join.h"
 #include "core/protected_topics.h"
 #include "gen/describe_configs_request.h"
+#include "text/view_text.h"
 
 struct guarded_topic {
     const char *name;
@@ -122,4 +123,28 @@ const char *topic_guard_growth_loss(struct view topic, struct view registry)
 {
     const struct guarded_topic *entry = find(topic, registry);
     return entry != NULL ? entry->growth_loss : NULL;
+}
+
+bool topic_guard_may_delete_records(struct talk *talk, struct view topic)
+{
+    struct view key = VIEW("cleanup.policy");
+    struct describe_configs_request_describe_configs_resource wanted = {
+        CONFIGS_TOPIC, topic, .configuration_keys.items = &key, .configuration_keys.count = 1};
+    struct describe_configs_request request = {.resources.items = &wanted, .resources.count = 1};
+    const struct describe_configs_response *response = talk_try_briefly(
+        talk, &(struct talk_question){&wire_describe_configs_request, &request, 4, NULL});
+    if (response == NULL || response->results.count != 1 ||
+        response->results.items->configs.count != 1)
+        return true;
+    struct view policy = response->results.items->configs.items->value;
+    if (policy.null || !config_list_has(policy, VIEW("compact")) ||
+        config_list_has(policy, VIEW("delete")))
+        return true;
+    talk_report(talk, TALK_ERROR,
+                "the records of a compacted topic cannot be deleted by offset or time");
+    talk_report(
+        talk, TALK_HINT,
+        "produce a tombstone for each key, or first run `dohle topic alter %.*s --config cleanup.policy=compact,delete`",
+        VIEW_ARG(topic));
+    return false;
 }

@@ -23,3 +23,7 @@ const char *topic_guard_config_loss(struct view topic,
 
 /* What adding partitions breaks, or NULL for an ordinary topic. */
 const char *topic_guard_growth_loss(struct view topic, struct view registry);
+
+/* False: the topic is only compacted, so DeleteRecords would fail, which is reported. True if its
+ * configs are unknown. */
+MUST_USE bool topic_guard_may_delete_records(struct talk *talk, struct view topic);

@@ -35,6 +35,7 @@ static int delete_records(struct talk *talk, void *deletion)
     struct offset_rows rows = {0};
     enum cli_exit code = offsets_add_chosen(talk, &rows, cli->words[0]);
     if (code != CLI_OK) return (int)code;
+    if (!topic_guard_may_delete_records(talk, view_of_string(cli->words[0]))) return CLI_FAILED;
     offsets_sort(&rows);
     int64_t *starts = talk_get(talk, rows.count * sizeof(*starts));
     if (starts == NULL || !offsets_plan_deletion(talk, &rows, *(struct offsets_deletion *)deletion))

@@ -5,7 +5,6 @@
 #include "admin/tasks/configs.h"
 #include "admin/timestamp.h"
 #include "console/web/web_task.h"
-#include "gen/describe_configs_request.h"
 #include "text/view_text.h"
 
 #define CONFIGS_MAX 1000 /* In one call. */
@@ -89,25 +88,4 @@ bool web_task_read_time(struct task *task)
     JSON_PUT(&task->result, JSON_OBJECT(NULL), JSON_INT("ms", time_ms),
              JSON_BOOL("lacksZone", lacks_zone));
     return true;
-}
-
-bool web_task_may_delete_records(struct task *task, struct view topic)
-{
-    struct view key = VIEW("cleanup.policy");
-    struct describe_configs_request_describe_configs_resource wanted = {
-        CONFIGS_TOPIC, topic, .configuration_keys.items = &key, .configuration_keys.count = 1};
-    struct describe_configs_request request = {.resources.items = &wanted, .resources.count = 1};
-    const struct describe_configs_response *response = talk_try_briefly(
-        &task->talk, &(struct talk_question){&wire_describe_configs_request, &request, 4, NULL});
-    if (response == NULL || response->results.count != 1 ||
-        response->results.items->configs.count != 1)
-        return true;
-    struct view policy = response->results.items->configs.items->value;
-    if (policy.null || !config_list_has(policy, VIEW("compact")) ||
-        config_list_has(policy, VIEW("delete")))
-        return true;
-    (void)refuse(task, "the records of a compacted topic cannot be deleted by offset or time");
-    talk_report(&task->talk, TALK_HINT,
-                "produce a tombstone for each key, or set cleanup.policy to compact,delete first");
-    return false;
 }

@@ -30,6 +30,3 @@ bool web_task_remove_user(struct task *task);
 bool web_task_read_configs(struct task *task);
 bool web_task_read_quota(struct task *task);
 bool web_task_read_time(struct task *task);
-
-/* False: the topic is only compacted, which is reported. True if its configs are unknown. */
-MUST_USE bool web_task_may_delete_records(struct task *task, struct view topic);

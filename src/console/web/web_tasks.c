@@ -316,7 +316,7 @@ static bool plan_deletion(struct task *task)
     struct offsets_deletion deletion = {number_of(input, "offset", -1), number_of(input, "ms", -1)};
     struct offset_rows rows = {0};
     if (!select_rows(task, &rows) ||
-        (rows.count > 0 && !web_task_may_delete_records(task, rows.items->topic)) ||
+        (rows.count > 0 && !topic_guard_may_delete_records(&task->talk, rows.items->topic)) ||
         !offsets_plan_deletion(&task->talk, &rows, deletion))
         return false;
     put_rows(&task->result, NULL, &rows, NULL);

@@ -53,6 +53,17 @@ def test_topics_that_the_cluster_needs_are_guarded():
             assert done.returncode == 0 and "warning" in done.stderr and "deleted" in done.stdout, done
 
 
+def test_a_compacted_topic_is_refused_before_the_question():
+    with Node() as node:
+        assert run(node, "topic", "create", "accounts", "-c", "cleanup.policy=compact").returncode == 0
+        for flags in (), ("--dry-run",), ("--yes",):
+            refused = run(node, "topic", "delete-records", "accounts", "--all", *flags, answer=b"y")
+            assert (refused.returncode, refused.stdout) == (1, "") and "compacted topic" in refused.stderr and "[y/N]" not in refused.stderr, refused
+        assert run(node, *refused.stderr.split("`")[1].split()[1:], "--yes").returncode == 0
+        done = run(node, "topic", "delete-records", "accounts", "--all", answer=b"y")
+        assert done.returncode == 0 and "[y/N]" in done.stderr and "deleted 0 offsets" in done.stdout, done
+
+
 def test_a_script_on_a_terminal_is_not_asked():
     with Node() as node:
         for wrapper, asked in ((SCRIPT, False), (CONTROLLING_TERMINAL + SCRIPT, False), (CONTROLLING_TERMINAL, True)):
