@@ -89,12 +89,33 @@ static void print_verdict(struct out *out,
                verdict->is_ready ? "ready for a failover" : "not ready: ", verdict->reason);
 }
 
+/* By the stored reports, because with --from a topic has the time of this command's own survey.
+ * `wall_ms` is from before they were read. */
+static void warn_about_silence(struct cli *cli, const struct status *status, int64_t wall_ms)
+{
+    for (uint32_t i = 0; i < status->readiness.count; i++) {
+        const struct readiness_topic *topic = &status->readiness.topics[i];
+        struct mirror_report report =
+            mirror_checkpoints_report(&status->mirror->checkpoints, topic->mirror_id);
+        struct readiness_topic stored = {.interval_ms = report.interval_ms,
+                                         .reported_ms = report.surveyed_ms};
+        const char *process = readiness_process(&(struct readiness){.wall_ms = wall_ms}, &stored);
+        if (process == NULL || strcmp(process, "silent") != 0) continue;
+        cli_warn(
+            cli,
+            "the mirror of \"%.*s\" has not reported for %lld s; check that `dohle mirror run` is running",
+            VIEW_ARG(topic->name), (long long)(wall_ms - report.surveyed_ms) / 1000);
+        return;
+    }
+}
+
 static int run_on(struct cli *cli, struct mirror *mirror)
 {
     long long seconds = 0;
     if (cli_integer(cli, "max-lag", (struct cli_range){1, INT64_MAX / 1000}, &seconds) != CLI_OK)
         return CLI_USAGE;
     struct status status = {mirror, .limit_ms = seconds * 1000};
+    int64_t began_wall_ms = copy_wall_ms(mirror->job);
     if (!status_read(mirror, &status.readiness)) return CLI_FAILED;
     if (mirror->topics.count == 0)
         return cli_fail(cli, CLI_FAILED,
@@ -112,6 +133,7 @@ static int run_on(struct cli *cli, struct mirror *mirror)
         mirror_print_missing(mirror, &status.readiness);
     }
     mirror_print_problems(mirror);
+    warn_about_silence(cli, &status, began_wall_ms);
     remedies_print_leftovers(mirror);
     if (verdict.late_count > 0 && verdict.failed_count == 0 && !cli_has(cli, "json"))
         cli_hint(cli, "the mirror's command is `%s`", remedies_run(mirror));

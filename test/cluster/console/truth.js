@@ -106,11 +106,13 @@ async function stoppedMirror() {
     await open("mirrors");
     await see("Running", ".good");
     await see("Ready", ".good");
+    assert.doesNotMatch(dohle("mirror status").stderr, /not reported/);
   } finally {
     mirror.kill("SIGKILL");
   }
   await see(/^ratesmirrorNot reportingReady/, "tr");
   assert.equal(await page.locator("main .good").count(), 0);
+  for (const line of ["mirror status", `mirror status --from ${options.source}`]) assert.match(dohle(line).stderr, /the mirror of "rates" has not reported for \d+ s/);
   await open("topics");
   await see("Mirror: not reporting", ".warn");
   dohle("topic delete rates --yes");
