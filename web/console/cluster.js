@@ -4,15 +4,17 @@ import { LATEST, call, check, flatten, kafka, offsets, sleep, sum, task } from "
 import { ratePlot, timeline } from "./charts.js";
 import { replication } from "./figures.js";
 import { onCluster } from "./permissions.js";
-import { Check, notChecked, problemList, update } from "./problems.js";
+import { Check, counted, findingOf, notChecked, problemList, update } from "./problems.js";
 import { partitionColumns } from "./topics.js";
-import { Table, card, count, h, heading, link, notice, pill, poll, pollTable, size, tableView, tiles, time } from "./ui.js";
+import { Table, card, count, duration, h, heading, link, notice, pill, poll, pollTable, size, tableView, tiles, time } from "./ui.js";
 /** @import {Message, Partition} from "./api.js" */
-/** @import {Page} from "./ui.js" */
+/** @import {Column, Page} from "./ui.js" */
 /** @import {Problem} from "./problems.js" */
 /** @import {Mark} from "./charts.js" */
 
 const HEALTH_LINES = 5;
+const SHOWN_OBSTACLES = 10;
+const SHOWN_TOPICS = 20;
 const QUORUM_WAIT_MS = 3000;
 const MANY_PARTITIONS = 1000;
 const SLOW_POLL_MS = 15000; // With that many partitions.
@@ -44,11 +46,11 @@ function brokerState(node, findings) {
   return findings.down?.has(node.brokerId) ? ["Not responding", "bad"] : ["Active", findings.down ? "good" : ""];
 }
 
-/** @param {Check} findings @returns {Table<Message>} */
-const brokerTable = (findings) => new Table([
+/** @param {Check} findings @param {Column<Message>[]} more @returns {Table<Message>} */
+const brokerTable = (findings, ...more) => new Table([
   ["Broker", (b) => b.brokerId, (b) => link("broker", b.brokerId)],
   ["State", (b) => brokerState(b, findings)[0], (b) => pill(...brokerState(b, findings))],
-  ["Address", (b) => `${b.host}:${b.port}`], ["Rack", (b) => b.rack ?? "–"], ["Leaders", (b) => b.leaders], ["Replicas", (b) => b.replicas],
+  ["Address", (b) => `${b.host}:${b.port}`], ["Rack", (b) => b.rack ?? "–"], ["Leaders", (b) => b.leaders], ["Replicas", (b) => b.replicas], ...more,
 ], "No broker is registered.");
 
 /**
@@ -68,10 +70,28 @@ function withHealth(problems, checked) {
   return [...problems, failure].sort((a, b) => a.severity.localeCompare(b.severity));
 }
 
+/** @param {string[]} names */
+const topicLinks = (names) => names.flatMap((name) => [", ", link("topic", name)]).slice(1);
+
+/** @param {Message} disk */
+const fillingDisk = ({ broker, directory, freeBytes, growthBytesPerHour, fullInSeconds, topics }) => h("p", "",
+  pill(`Full in about ${duration(fullInSeconds)}`, "warn"), " Broker ", link("broker", broker),
+  `, ${directory}: ${size(freeBytes)} are free, and the logs grow by ${size(growthBytesPerHour)} an hour`,
+  ...topics.length ? [", most of all ", ...topicLinks(topics.map((/** @type {Message} */ t) => t.topic))] : [], ".");
+
+/** What does not make `dohle cluster health` fail. @param {Message} health */
+const healthNotes = ({ fillingDisks: disks = [], topicsWithoutSpare: names = [] }) => [
+  disks.length ? card("Disks that will be full", h("div", "finding", ...disks.map(fillingDisk),
+    h("p", "", "This command says how to make room:"), h("code", "command", "dohle help disk-full"))) : "",
+  names.length ? card("Topics that can spare no broker", h("div", "finding",
+    h("p", "", ...topicLinks(names.slice(0, SHOWN_TOPICS)), names.length > SHOWN_TOPICS ? ` and ${count(names.length - SHOWN_TOPICS)} more` : ""),
+    h("p", "muted", "They have no more replicas than min.insync.replicas. A broker's page says what to do before you stop it."))) : "",
+];
+
 /** @param {Problem[]} problems @param {string[]} gaps @param {Message} [health] */
 function verdict(problems, gaps, health) {
   if (problems.some((problem) => problem.severity === "error")) return pill("Degraded", "bad");
-  if (problems.length) return pill(health?.healthy ? "Needs attention" : "Degraded", "warn");
+  if (problems.length || health?.fillingDisks.length) return pill(health?.healthy ? "Needs attention" : "Degraded", "warn");
   if (gaps.length) return pill("Not fully checked");
   return health ? pill("Healthy", "good") : pill("Checking");
 }
@@ -89,7 +109,7 @@ function watchHealth(latest, state, alerts, controller, redraw) {
   const show = () => {
     const [problems, gaps] = [withHealth(latest.result.problems, checked), [...new Set([...latest.result.notChecked ?? [], ...healthGaps])]];
     state.replaceChildren(verdict(problems, gaps, checked?.health));
-    update(list, problemList(problems), notChecked(gaps));
+    update(list, problemList(problems), notChecked(gaps), ...healthNotes(checked?.health ?? {}));
   };
   show();
   latest.watch(alerts, async () => {
@@ -210,12 +230,25 @@ function brokerMarks(session) {
   return [...marks, { lane, time: session.since ? Date.parse(session.since) : -1, kind: session.state === "fenced" ? "removal" : "change", what }];
 }
 
+/** @param {Message} [runs] A broker of the task `brokers`. */
+function versionText(runs) {
+  if (runs?.software === "dohle") return `Dohle ${runs.version ?? "0.7.0 or earlier"}`;
+  if (!runs?.software) return "–";
+  return runs.maxMetadataVersion ? `Apache Kafka, metadata.version up to ${runs.maxMetadataVersion}` : "Apache Kafka";
+}
+
 /** @param {Page} page */
 export async function brokers(page) {
   heading(page, "Brokers");
   const findings = new Check();
-  const nodes = brokerTable(findings);
+  /** @type {Message[]} */
+  let versions = [];
+  const nodes = brokerTable(findings, ["Version", (b) => versionText(versions.find(({ id }) => id === b.brokerId))]);
   findings.watch(page.root.appendChild(h("div")), () => nodes.render(nodes.start), 5000);
+  void poll(page.root.appendChild(h("div")), 5000, async () => {
+    versions = (await task("brokers")).result.brokers;
+    nodes.render(nodes.start);
+  });
   await poll(page.root.appendChild(card("", nodes.element)), 5000, async () => nodes.show((await loadCluster()).nodes));
   void movesCard(page); // It asks every broker, so the page does not wait for it.
   await Promise.all([quorumCard(page), timeline(page.root, "Broker", async () => {
@@ -225,11 +258,44 @@ export async function brokers(page) {
   })]);
 }
 
+/** @param {Message} obstacle */
+function obstacleOf({ text, advice, commands: [first, ...later] }) {
+  const choices = [{ text: `${advice[0].toUpperCase()}${advice.slice(1)}${first ? ":" : "."}`, command: first },
+    ...later.map((/** @type {string} */ command) => ({ text: "Then:", command }))];
+  return findingOf({ text, facts: [], choices });
+}
+
+/** The answer of `dohle cluster health --without`. @param {Message} health */
+function stopAnswer({ without: { node, safe, obstacles }, notChecked: gaps }) {
+  const rest = obstacles.length - SHOWN_OBSTACLES;
+  return [h("p", "pills", safe ? pill("Safe to stop", "good") : pill("Not safe to stop", "warn")),
+    safe ? h("p", "muted", "The quorum and all partitions can do without this node, as long as you stop no other.") : "",
+    ...obstacles.slice(0, SHOWN_OBSTACLES).map(obstacleOf),
+    rest > 0 ? findingOf({ text: counted(rest, "more obstacle"), facts: [],
+      choices: [{ text: "This command has the whole list:", command: `dohle cluster health --without ${node} --json` }] }) : "", notChecked(gaps)];
+}
+
+/** After a failed check, no earlier answer stays. @param {Page} page @param {number} id */
+function stopCard(page, id) {
+  const answer = h("div", "", h("p", "muted", "Checking…"));
+  return poll(page.root.appendChild(card("Stopping this node", answer)), 5000, async () => {
+    try {
+      const reason = await onCluster("Describe");
+      if (reason) throw new Error(`Not authorized. ${reason}`);
+      update(answer, ...stopAnswer((await task("health", { without: id })).result));
+    } catch (error) {
+      answer.replaceChildren();
+      throw error;
+    }
+  });
+}
+
 /** @param {Page} page */
 export async function broker(page) {
   const id = page.query.get("id") ?? "";
-  if (!/^\d+$/.test(id)) throw new Error("A broker id is a number.");
+  if (!/^\d+$/.test(id) || Number(id) >= 2 ** 31) throw new Error("A broker id is a number.");
   heading(page, `Broker ${id}`);
+  void stopCard(page, Number(id)); // It asks every broker, so the page does not wait for it.
   const remarks = h("div");
   let tone = "";
   /** @param {Message} directory */

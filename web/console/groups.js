@@ -1,11 +1,12 @@
 // Classic, consumer, share and streams groups.
-import { brokerIds, call, check, groupBy, incomplete, kafka } from "./api.js";
+import { brokerIds, call, check, groupBy, incomplete, isDenied, kafka, sum } from "./api.js";
 import { configs } from "./admin.js";
 import { timeline } from "./charts.js";
 import { listGroups, loadGroups, nameOf } from "./figures.js";
 import { deleteOffsetsDialog, resetDialog } from "./offsets.js";
 import { onGroup } from "./permissions.js";
-import { Table, button, card, count, deleteButton, explainDisabled, go, gradually, h, heading, link, notice, pill, poll, table, tabs, tiles, unless, url } from "./ui.js";
+import { LIST_PAUSE_MS, Table, button, card, count, deleteButton, explainDisabled, go, h, heading, link, notice, pill, poll, pollParts, tableView, tabs, tiles,
+  unless, url } from "./ui.js";
 /** @import {Message} from "./api.js" */
 /** @import {Group, Row} from "./figures.js" */
 /** @import {Column, Page} from "./ui.js" */
@@ -13,6 +14,8 @@ import { Table, button, card, count, deleteButton, explainDisabled, go, graduall
 
 const MIRROR_GROUP = "__dohle_mirror";
 const EVENT_ID_BYTES = 94; // GROUP_EVENT_ID_BYTES of the server.
+const MANY_OFFSETS = 1000;
+const SLOW_PAUSE_MS = 30000; // With that many offsets.
 /** @type {Record<string, string>} */
 const TONES = { Stable: "good", Empty: "", Dead: "bad" };
 
@@ -32,28 +35,64 @@ function offsetLink({ topic, partitionIndex, committed, lag }) {
   return committed >= 0 && lag > 0 ? h("a", { href: url("topic", query), title: "Show the record at this offset" }, count(committed)) : count(known(committed));
 }
 
-/** Shows the first error as a warning. @param {Group[]} list @param {string} [topic] */
-async function loadAll(list, topic) {
-  const errors = await loadGroups(list, topic);
-  if (errors) incomplete(errors.split("\n")[0]);
-}
+/** The groups of all brokers. Each keeps its figures until the next ones arrive. */
+class GroupList {
+  /** By coordinator. @type {Map<number, Group[]>} */
+  #lists = new Map();
+  /** The refusal for each group that the user may list but not describe. Asking again would fill the audit log. @type {Map<string, string>} */
+  #refusals = new Map();
 
-/** Adds each broker's groups to `list`, and then their lag. Returns those steps. @param {Group[]} list @param {string} [topic] Whose consumers are wanted. */
-async function loadByBroker(list, topic) {
-  let loading = Promise.resolve(); // A node runs only a few tasks at once.
-  /** @type {Group[]} */
-  const waiting = [];
-  return (await brokerIds()).flatMap((broker) => {
-    const listed = listGroups(broker).then((found) => {
-      for (const entry of found) {
-        entry.describe = topic !== undefined;
-        list.push(entry);
-        waiting.push(entry);
-      }
+  /** @param {string} [topic] Whose consumers are wanted. */
+  constructor(topic) {
+    this.topic = topic;
+  }
+
+  get rows() {
+    return [...this.#lists.values()].flat();
+  }
+
+  /** Shows the first error as a warning. @param {Group[]} list */
+  async #load(list) {
+    const [refusal] = list.flatMap(({ groupId }) => this.#refusals.get(groupId) ?? []);
+    const wanted = list.filter(({ groupId }) => !this.#refusals.has(groupId));
+    const errors = await loadGroups(wanted, this.topic).catch((error) => {
+      for (const entry of wanted) Object.assign(entry, { positions: [], members: [], lag: undefined });
+      throw error;
     });
-    const load = () => loadAll(waiting.splice(0), topic);
-    return [listed, listed.then(() => (loading = loading.then(load, load)))];
-  });
+    if (isDenied(new Error(errors))) for (const { groupId, lag } of wanted) if (!lag) this.#refusals.set(groupId, errors);
+    if (errors || refusal) incomplete((errors || refusal).split("\n")[0]);
+  }
+
+  /** Reads each broker's groups, and then their lag. Returns those steps. */
+  async read() {
+    const brokers = await brokerIds();
+    const before = new Map(this.rows.map((entry) => [entry.groupId, entry]));
+    for (const known of this.#lists.keys()) if (!brokers.includes(known)) this.#lists.delete(known);
+    let loading = Promise.resolve(); // A node runs only a few tasks at once.
+    /** @type {Group[]} */
+    const waiting = [];
+    const load = () => this.#load(waiting.splice(0));
+    return brokers.flatMap((broker) => {
+      const listed = listGroups(broker).then((found) => {
+        for (const entry of found) {
+          const { positions, members, lag } = before.get(entry.groupId) ?? entry;
+          waiting.push(Object.assign(entry, { positions, members, lag, describe: this.topic !== undefined }));
+        }
+        this.#lists.set(broker, found);
+      }, (error) => {
+        this.#lists.delete(broker);
+        throw error;
+      });
+      return [listed, listed.then(() => (loading = loading.then(load, load)))];
+    });
+  }
+
+  /** @param {Page} page @param {Column<Group>[]} columns @param {string} emptyText */
+  watch(page, columns, emptyText) {
+    const pauseMs = () => (sum(this.rows.map((g) => g.positions.length || 1)) > MANY_OFFSETS ? SLOW_PAUSE_MS : LIST_PAUSE_MS);
+    return pollParts(page.root, tableView([], columns, emptyText, page), pauseMs, () => this.read(),
+      () => this.rows.filter((g) => this.topic === undefined || g.positions.length));
+  }
 }
 
 /** @param {Column<Group>[]} middle @returns {Column<Group>[]} */
@@ -64,23 +103,17 @@ const groupColumns = (...middle) => [
 ];
 
 /** @param {Page} page */
-export async function groups(page) {
+export function groups(page) {
   heading(page, "Groups");
-  /** @type {Group[]} */
-  const list = [];
-  await gradually(page.root, await loadByBroker(list), () => [card("", table(list, groupColumns(
+  return new GroupList().watch(page, groupColumns(
     ["Topics", (g) => [...new Set(g.positions.map((p) => p.topic))].join(", ")], ["Coordinator", (g) => g.coordinator, (g) => link("broker", g.coordinator)],
-  ), "There are no groups that you may describe. A group appears when a consumer joins it.", page))]);
+  ), "There are no groups that you may describe. A group appears when a consumer joins it.");
 }
 
 /** The groups with an assignment or a committed offset in the topic, and their lag in it. @param {Page} page @param {string} topic */
-export async function consumers(page, topic) {
-  /** @type {Group[]} */
-  const list = [];
-  await gradually(page.root, await loadByBroker(list, topic), () => [card("", table(list.filter((g) => g.positions.length), groupColumns(
-    ["Members", (g) => g.members.length], ["Partitions without a commit", (g) => g.lag?.uncommitted ?? NaN],
-  ), "No group that you may describe reads this topic.", page))]);
-}
+export const consumers = (page, topic) => new GroupList(topic).watch(page, groupColumns(
+  ["Members", (g) => g.members.length], ["Partitions without a commit", (g) => g.lag?.uncommitted ?? NaN],
+), "No group that you may describe reads this topic.");
 
 /** @param {Message} member */
 const assignmentText = (member) => groupBy(/** @type {Message[]} */ (member.assigned), (p) => p.topic)

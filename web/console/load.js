@@ -1,6 +1,7 @@
-// The load of the cluster, as `dohle top` shows it, and the rates in the lists of topics and partitions.
+// The load of the cluster, as `dohle top` shows it, its connections, and the rates in the lists of topics and partitions.
 import { task } from "./api.js";
-import { Table, card, choice, count, h, heading, link, notice, poll, size } from "./ui.js";
+import { onCluster } from "./permissions.js";
+import { Table, card, choice, count, duration, h, heading, link, notice, pill, poll, pollTable, size } from "./ui.js";
 /** @import {Message} from "./api.js" */
 /** @import {Column, Page} from "./ui.js" */
 
@@ -57,6 +58,29 @@ function limits(result) {
     result.describesCluster ? "" : "Without Describe on the cluster, the totals and the clients of other users are hidden."];
 }
 
+/** @param {Message} connection */
+const notesOf = ({ oldPassword, node, delegationToken, user }) =>
+  [oldPassword && "old password", node && "node", delegationToken && "delegation token", user === null && "not logged in"].filter(Boolean).join(", ");
+
+/** @param {Page} page */
+async function connectionsCard(page) {
+  if (await onCluster("Describe")) return;
+  const view = shortTable([["User", (c) => c.user ?? "–"], ["Address", (c) => `${c.address.includes(":") ? `[${c.address}]` : c.address}:${c.port}`],
+    ["Client id", (c) => c.clientId ?? "–"], ["Software", (c) => (c.software ? `${c.software} ${c.version ?? ""}` : "–")],
+    ["Broker", (c) => c.broker, (c) => link("broker", c.broker)], figure("Age", (c) => c.ageSeconds, duration), figure("Idle", (c) => c.idleSeconds, duration),
+    ["Last request", (c) => c.lastRequest ?? "–"], ["Note", notesOf, (c) => (c.oldPassword ? pill(notesOf(c), "warn") : notesOf(c))]], "No connections.");
+  const remarks = h("div");
+  await pollTable(page.root.appendChild(card("Connections", remarks)), view, async () => {
+    const { result, errors } = await task("connections", { limit: ROWS }).catch((error) => {
+      remarks.replaceChildren();
+      throw error;
+    });
+    remarks.replaceChildren(errors && notice(errors, "warn"), result.total > result.connections.length
+      ? h("p", "muted", `These are the first ${result.connections.length} of ${count(result.total)}, by user. `, h("code", "", "dohle client list"), " shows all.") : "");
+    return result.connections;
+  }, LIST_PAUSE_MS);
+}
+
 /** @param {Page} page */
 export async function load(page) {
   let order = "bytes";
@@ -77,6 +101,7 @@ export async function load(page) {
   sortBy(groups, "Lag in seconds");
   heading(page, "Load", selector);
   page.root.append(notes, ...views.map((view, i) => card(LISTS[i][1], view.element)), card("Groups that are behind", groups.element));
+  void connectionsCard(page); // It asks every broker, so the page does not wait for it.
   const status = notes.appendChild(h("div"));
   await poll(notes, PAGE_PAUSE_MS, async () => {
     const { result, errors } = await task("load", { order, topics: ROWS, partitions: ROWS, clients: ROWS, groups: 10000,

@@ -1,7 +1,7 @@
 // The findings of `dohle repair`, which the node sums and orders, and the mirror topics.
 import { task } from "./api.js";
 import { healthOf } from "./figures.js";
-import { card, count, h, heading, link, notice, pill, poll, tableView, tiles, url } from "./ui.js";
+import { card, count, duration, h, heading, link, notice, pill, poll, tableView, tiles, url } from "./ui.js";
 /** @import {Partition} from "./api.js" */
 /** @import {Child, Column, Page} from "./ui.js" */
 /** @typedef {"error" | "note"} Severity */
@@ -140,7 +140,7 @@ function folded(key, className, title, ...children) {
 }
 
 /** Advice that the first finding has given is not repeated. @param {Finding} finding @param {Finding} [first] */
-function findingOf({ text, facts, choices }, first, risk = "") {
+export function findingOf({ text, facts, choices }, first, risk = "") {
   const own = choices.filter((choice) => !first?.choices.some((given) => given.text === choice.text && given.command === choice.command));
   return h("div", "finding", h("p", "subject", ...prose(text)), ...facts.map((fact) => h("p", "", ...prose(fact))),
     risk && h("p", "muted", "Records at risk: ", ...prose(risk)),
@@ -195,8 +195,7 @@ function age(mirror, part) {
   const ms = mirror.ageMs[part];
   if (ms === undefined) return "Excluded";
   if (ms === null) return "Unknown";
-  const [unit, step] = Object.entries({ days: 864e5, h: 36e5, min: 6e4 }).find(([, length]) => ms >= 2 * length) ?? ["s", 1000];
-  return `${count(Math.max(1, Math.round(ms / step)))} ${unit} ago`;
+  return `${duration(Math.max(1, ms / 1000))} ago`;
 }
 
 /** A copy is ready for some minutes after its mirror has stopped, but no longer green. @param {Mirror} mirror */

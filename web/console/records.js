@@ -3,7 +3,7 @@ import { bytesOf, sum } from "./api.js";
 import { beginning, preview, textOf, viewer } from "./fields.js";
 import { downloadAll, downloadRecord, recordUrl, resendAllDialog, resendRecordDialog } from "./produce.js";
 import { Search, wholeRecord } from "./search.js";
-import { Table, button, card, choice, count, dialog, field, form, go, h, notice, parseInteger, parseTime, poll, save, size, taskButton, time, unless, url } from "./ui.js";
+import { Table, button, card, choice, count, dialog, field, form, go, h, notice, parseInteger, poll, readTime, save, size, taskButton, time, unless, url } from "./ui.js";
 /** @import {Message} from "./api.js" */
 /** @import {Item} from "./fields.js" */
 /** @import {Direction, Found} from "./search.js" */
@@ -33,6 +33,8 @@ function inspect(topic, item, refused) {
 
 /** A time in a link, which means the same in every time zone. @param {number} ms */
 const linkTime = (ms) => (new Date(ms).getUTCFullYear() < 10000 ? new Date(ms).toJSON().replace(".000", "") : String(ms));
+/** The reverse. @param {string} text */
+const linkMs = (text) => Number(text) || Date.parse(text);
 
 /** A time as the form takes it, in this browser's zone. @param {number} ms */
 function localTime(ms) {
@@ -41,30 +43,27 @@ function localTime(ms) {
   return `${date.toLocaleString("sv")}${ms % 1000 ? `.${String(ms % 1000).padStart(3, "0")}` : ""}`;
 }
 
-/** @param {string} text */
-function shownTime(text) {
-  try {
-    return localTime(parseTime(text));
-  } catch {
-    return text;
-  }
-}
+/** The node reads any time but that of a link. @param {string} text */
+const toLinkTime = async (text) => (linkMs(text) >= 0 && linkTime(linkMs(text)) === text ? text : linkTime(await readTime(text, true)));
 
-/** The query without empty values, and with its times in UTC. @param {Query} query @returns {Query} */
-function canonical(query) {
+/** @param {Query} query @returns {Query} */
+const withoutEmpty = (query) => Object.fromEntries(Object.entries(query).filter(([, value]) => value));
+
+/** The query without empty values, and with its times fixed and in UTC. @param {Query} query */
+async function canonical(query) {
   const { from, at = "", until } = query;
-  const values = { ...query, at: from === "Time" ? linkTime(parseTime(at)) : from === "Offset" && at.trim(), until: until && linkTime(parseTime(until)) };
-  return /** @type {Query} */ (Object.fromEntries(Object.entries(values).filter(([, value]) => value)));
+  const offset = from === "Offset" ? at.trim() : "";
+  return withoutEmpty({ ...query, at: from === "Time" ? await toLinkTime(at) : offset, until: until && await toLinkTime(until) });
 }
 
 /** What a new "Offset or time" is, unless the user has just said so. No partition has as many offsets as a time has milliseconds. @param {string} text */
 const kindOf = (text) => (/^[\d,]+$/.test(text.trim()) && text.replace(/\D/g, "").length < 12 ? "Offset" : "Time");
 
-/** @param {string} id @param {Query} query */
-function searchForm(id, query) {
+/** @param {string} id @param {Query} query @param {(time: string) => string} shownTime */
+function searchForm(id, query, shownTime) {
   const { from = "Newest", at = "", until = "" } = query;
   /** @type {Query} */
-  const shown = { at: from === "Time" ? shownTime(at) : at, until: shownTime(until) };
+  const shown = { at: from === "Time" ? shownTime(at) : at, until: until && shownTime(until) };
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
   /** @param {string} label @param {string} name @param {string} placeholder */
   const filter = (label, name, placeholder) => field(label, name, { value: query[name] ?? "", placeholder, autocapitalize: "none" });
@@ -77,12 +76,12 @@ function searchForm(id, query) {
     choice("Isolation", "isolation", ["read_committed", "read_uncommitted"], query.isolation), h("hr"),
     filter("Contains", "contains", "Any text"), filter("Key", "key", "The whole key"), filter("Header", "header", "name=value"),
     filter("JSON field", "field", "customer.id=42"), h("div", "", option("Contains is a regex", "regex"), option("Key is hex", "hex")),
-  ], "Show", (values) => {
+  ], "Show", async (values) => {
     const chosen = values.from !== from && ["Offset", "Time"].includes(values.from);
     if (values.at && values.at !== shown.at && !chosen) values.from = kindOf(values.at);
     // Where clocks are set back, a local time is ambiguous.
     for (const name of ["at", "until"]) if (values[name] === shown[name]) values[name] = query[name] ?? "";
-    go(url("topic", canonical({ id, ...values })));
+    go(url("topic", await canonical({ id, ...values })));
   }));
 }
 
@@ -93,7 +92,7 @@ function hexField(text) {
   return { size: digits.length / 2, data: btoa(digits.replace(/../g, (pair) => String.fromCharCode(parseInt(pair, 16)))) };
 }
 
-/** The input of the `search` call. @param {string} topic @param {Query} query @returns {Message} */
+/** The input of the `search` call. @param {string} topic @param {Query} query From canonical(). @returns {Message} */
 function requestOf(topic, query) {
   const { from = "Newest", at = "", until, partition, record, isolation, late, contains, regex, key, hex, header, field } = query;
   if (record) {
@@ -101,8 +100,8 @@ function requestOf(topic, query) {
     return { topic, from: "Offset", partition: parseInteger(index, "a partition"), at: parseInteger(offset, "an offset"), isolation };
   }
   const request = { topic, from, isolation, late: Boolean(late), contains, regex: Boolean(regex), header, field, key: key && hex ? hexField(key) : key,
-    at: from === "Time" ? parseTime(at) : parseInteger(from === "Offset" ? at : "0", "an offset of 0 or more"),
-    untilMs: until ? parseTime(until) : undefined, partition: partition ? parseInteger(partition, "a partition") : undefined };
+    at: from === "Time" ? linkMs(at) : parseInteger(from === "Offset" ? at : "0", "an offset of 0 or more"),
+    untilMs: until ? linkMs(until) : undefined, partition: partition ? parseInteger(partition, "a partition") : undefined };
   if (from === "Time" && Number(request.untilMs) <= Number(request.at)) throw new Error("Until must be later than the time to read from.");
   return request;
 }
@@ -210,7 +209,7 @@ class Results {
   toggleTail() {
     const { id, partition, isolation, regex, hex, until } = this.query;
     if (!this.tailing && (until || (this.search.direction === "later" && this.search.state.later.left))) {
-      go(url("topic", canonical({ id, partition, isolation, regex, hex, ...Object.fromEntries(FILTERS.map((name) => [name, this.query[name]])), tail: "on" })));
+      go(url("topic", withoutEmpty({ id, partition, isolation, regex, hex, ...Object.fromEntries(FILTERS.map((name) => [name, this.query[name]])), tail: "on" })));
       return;
     }
     this.tail.ariaPressed = String(!this.tailing);
@@ -276,8 +275,12 @@ class Results {
 
 /** @param {Page} page @param {string} id @param {string} refused Why the user may not resend records. */
 export async function records(page, id, refused) {
-  page.root.append(searchForm(id, Object.fromEntries(page.query)));
-  const query = canonical(Object.fromEntries(page.query));
+  const given = Object.fromEntries(page.query);
+  const query = await canonical(given).catch((error) => {
+    page.root.append(searchForm(id, given, (text) => text));
+    throw error;
+  });
+  page.root.append(searchForm(id, query, (text) => localTime(linkMs(text))));
   if (page.root.isConnected) history.replaceState(null, "", url("topic", query));
   const results = new Results(id, query, refused);
   const { search, element } = results;

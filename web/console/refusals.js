@@ -18,7 +18,7 @@ const NEEDS = {
   DeleteShareGroupOffsets: { group: "Delete", topic: "Read" }, DescribeClientQuotas: "DescribeConfigs", AlterClientQuotas: "AlterConfigs",
   DescribeUserScramCredentials: "Describe", AlterUserScramCredentials: "Alter", CreatePartitions: "Alter",
   search: "Read", health: "Describe", problems: "Describe", topics: "Describe", load: "Describe", groups: "Describe", "plan-reset": "Describe",
-  "plan-deletion": "Describe", "plan-config": "DescribeConfigs", moves: "Describe and DescribeConfigs",
+  "plan-deletion": "Describe", "plan-config": "DescribeConfigs", moves: "Describe and DescribeConfigs", connections: "Describe",
 };
 
 const MEMBERS = "Stop the group's consumers first.";

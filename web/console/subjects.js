@@ -1,9 +1,9 @@
 // The subjects of the schema registry, one subject, and the differences between two of its versions.
-import { call, gather, incomplete, metadata } from "./api.js";
+import { call, gather, incomplete, isDenied, metadata } from "./api.js";
 import { diff, marked } from "./diff.js";
 import { FORMATS, indentJson } from "./fields.js";
 import { onAnyTopic, refusal } from "./permissions.js";
-import { area, button, card, choice, confirmation, count, deleteButton, empty, explainDisabled, field, form, go, h, heading, link, notice, pairs, pollTable,
+import { area, button, card, choice, confirmation, count, deleteButton, empty, explainDisabled, field, form, go, h, heading, link, notice, pairs, poll, pollTable,
   previewDialog, table, tableView, tabs, tiles, unless, url } from "./ui.js";
 /** @import {Line} from "./diff.js" */
 /** @import {Page} from "./ui.js" */
@@ -25,6 +25,8 @@ async function read(what, subject, version) {
   return result;
 }
 
+/** @param {unknown} error */
+const isNotFound = (error) => error instanceof Error && /not found/i.test(error.message);
 /** @param {Version} version */
 const typeOf = ({ schemaType }) => FORMATS[(schemaType ?? "AVRO").toLowerCase()] ?? String(schemaType);
 /** @param {string} subject */
@@ -68,7 +70,7 @@ function registerDialog(id, latest) {
     const invalid = result.messages?.find((/** @type {string} */ message) => message.startsWith(INVALID));
     if (invalid) return [notice(`This is not a valid ${values.type} schema.`), listing(marked(" ", invalid.slice(INVALID.length).split("\n")))];
     if (!result.is_compatible) return [notice(`The schema is not compatible with ${candidate.subject}.`), listing(marked(" ", (result.messages ?? []).map(reasonOf)))];
-    const isNew = await read("versions", candidate.subject).then(() => false, (error) => /not found/i.test(error.message));
+    const isNew = await read("versions", candidate.subject).then(() => false, isNotFound);
     return [isNew ? notice(`There is no subject "${candidate.subject}" yet, so the schema was compared with nothing. This creates the subject.`, "warn")
       : h("p", "", `The schema is compatible with ${candidate.subject}. If the subject has it already, it keeps its version and id.`),
       confirmation("", "Register", async () => {
@@ -149,12 +151,12 @@ async function versionsTab(page, id, numbers) {
     const version = known.get(number);
     return version ? show(version) : "–";
   };
-  page.root.append(tiles({ Version: String(shown.version), "Schema id": String(shown.id), Type: typeOf(shown), Compatibility: level ?? "–" }),
+  return [tiles({ Version: String(shown.version), "Schema id": String(shown.id), Type: typeOf(shown), Compatibility: level ?? "–" }),
     h("div", "columns", card(`Schema of version ${shown.version}`, listing(marked(" ", linesOf(shown.schema)))), h("div", "",
       card("Versions", table(numbers, [["Version", (number) => number, (number) => versionLink(id, number)],
         ["Schema id", detail((version) => String(version.id))], ["Type", detail(typeOf)],
         ["", () => "", (number) => (number === numbers[0] ? "" : h("a", { href: url("subject", { id, tab: "Differences", to: String(number) }) }, "Changes"))],
-      ], "The versions could not be listed.")), references(shown))));
+      ], "The versions could not be listed.")), references(shown)))];
 }
 
 /** What belongs to a version beside its text. @param {Version} version */
@@ -187,29 +189,46 @@ async function differencesTab(page, id, numbers) {
   const to = Number(page.query.get("to") ?? numbers.at(-1));
   const from = Number(page.query.get("from") ?? numbers.findLast((number) => number < to) ?? to);
   const options = numbers.map(String);
-  page.root.append(card("", h("div", "inline", form([choice("From version", "from", options, String(from)), choice("To version", "to", options, String(to))],
-    "Compare", (values) => go(url("subject", { id, tab: "Differences", ...values }))))));
   /** @type {Version[]} */
   const [before, after] = await Promise.all([from, to].map((number) => read("version", id, number)));
-  page.root.append(changes(`Schema, from version ${from} (id ${before.id}) to ${to} (id ${after.id})`, linesOf(before.schema), linesOf(after.schema)),
-    changes("Type, references, metadata and rules", propertiesOf(before), propertiesOf(after)));
+  return [card("", h("div", "inline", form([choice("From version", "from", options, String(from)), choice("To version", "to", options, String(to))],
+    "Compare", (values) => go(url("subject", { id, tab: "Differences", ...values }))))),
+  changes(`Schema, from version ${from} (id ${before.id}) to ${to} (id ${after.id})`, linesOf(before.schema), linesOf(after.schema)),
+  changes("Type, references, metadata and rules", propertiesOf(before), propertiesOf(after))];
 }
 
 /** @param {Page} page */
-export async function subject(page) {
+export function subject(page) {
   const id = page.query.get("id") ?? "";
   const tab = page.query.get("tab") ?? "Versions";
-  const actions = h("div", "toolbar");
+  const [actions, status, content] = [h("div", "toolbar"), h("div"), h("div")];
   heading(page, id, actions);
-  /** @type {number[]} */
-  const numbers = await read("versions", id).catch((error) => {
-    if (!page.query.has("version")) throw error; // A user may read a version that an own schema refers to, but not its subject.
-    incomplete(error.message);
-    return [];
+  page.root.append(tabs("subject", id, ["Versions", "Differences"], tab), status, content);
+  let shown = "";
+  /** An unchanged page keeps its selection and the order of its tables. @param {number[]} numbers @param {HTMLElement[]} parts */
+  const show = async (numbers, parts) => {
+    const text = JSON.stringify([numbers, ...parts.map((part) => part.textContent)]);
+    if (text === shown) return;
+    actions.replaceChildren(...numbers.length ? await subjectActions(id, numbers, Number(page.query.get("version") ?? numbers.at(-1))) : []);
+    explainDisabled(page);
+    content.replaceChildren(...parts);
+    shown = text;
+  };
+  return poll(status, PAUSE_MS, async () => {
+    let unlisted;
+    try {
+      /** @type {number[]} */
+      const numbers = await read("versions", id).catch((error) => {
+        if (!page.query.has("version")) throw error; // A user may read a version that an own schema refers to, but not its subject.
+        unlisted = error;
+        return [];
+      });
+      numbers.sort((a, b) => a - b);
+      await show(numbers, await (tab === "Differences" ? differencesTab : versionsTab)(page, id, numbers));
+    } catch (error) {
+      if (isDenied(error) || isNotFound(error)) await show([], []);
+      throw error;
+    }
+    if (unlisted) throw unlisted;
   });
-  numbers.sort((a, b) => a - b);
-  if (numbers.length) actions.append(...await subjectActions(id, numbers, Number(page.query.get("version") ?? numbers.at(-1))));
-  explainDisabled(page);
-  page.root.append(tabs("subject", id, ["Versions", "Differences"], tab));
-  return (tab === "Differences" ? differencesTab : versionsTab)(page, id, numbers);
 }

@@ -38,6 +38,12 @@ export function size(bytes) {
   return bytes >= 0 ? `${count(bytes / 1000 ** power)} ${["B", "kB", "MB", "GB", "TB"][power]}` : "–";
 }
 
+/** In the largest unit of which it has two. @param {number} seconds */
+export function duration(seconds) {
+  const [unit, step] = Object.entries({ days: 86400, h: 3600, min: 60 }).find(([, length]) => seconds >= 2 * length) ?? ["s", 1];
+  return `${count(Math.round(seconds / step))} ${unit}`;
+}
+
 /** Local time; the tooltip has UTC. @param {number} ms */
 export function time(ms) {
   const date = new Date(ms);
@@ -178,27 +184,10 @@ async function showParts(element, parts, show) {
 }
 
 /**
- * Shows what several brokers send, without waiting long for a slow one. Its part appears when it arrives.
- * @param {HTMLElement} parent @param {Promise<unknown>[]} parts A failure becomes a warning on the page.
- * @param {() => Node[]} build Returns the content for the parts so far. @returns {Promise<void>}
- */
-export function gradually(parent, parts, build) {
-  const element = parent.appendChild(h("div"));
-  return new Promise((resolve, reject) => {
-    read(element, () => showParts(element, parts, (complete) => {
-      const typing = element.querySelector("input:focus");
-      element.replaceChildren(...build());
-      element.ariaBusy = String(!complete);
-      if (typing) element.querySelector("input")?.focus();
-      resolve();
-    })).catch(reject);
-  });
-}
-
-/**
- * A table that is filled as by gradually(), again and again.
+ * A table of what several brokers send, which is read again while it is shown. It does not wait long for a slow broker, whose part appears when it arrives.
  * @template T @param {HTMLElement} parent @param {Table<T>} view @param {number | (() => number)} ms
- * @param {() => Promise<Promise<unknown>[]>} start Returns the parts of one reading. @param {() => T[]} rows @returns {Promise<void>}
+ * @param {() => Promise<Promise<unknown>[]>} start Returns the parts of one reading. A part's failure becomes a warning on the page.
+ * @param {() => T[]} rows @returns {Promise<void>}
  */
 export function pollParts(parent, view, ms, start, rows) {
   const [status, element] = [parent.appendChild(h("div")), parent.appendChild(h("div"))];
@@ -403,19 +392,13 @@ export function parseInteger(typed, expected, signed = false) {
   return Number(text);
 }
 
-/** Any time that the commands take, in milliseconds since 1970. Without a zone, it is in the browser's. @param {string} text @returns {Promise<number>} */
-export async function readTime(text) {
-  const { ms, lacksZone } = (await task("read-time", { text: ungrouped(text) })).result;
+/**
+ * Any time that the commands take, in milliseconds since 1970. Without a zone, it is in the browser's.
+ * @param {string} text @param {boolean} anyYear Also one that suggests a wrong unit, which a record can have. @returns {Promise<number>}
+ */
+export async function readTime(text, anyYear = false) {
+  const { ms, lacksZone } = (await task("read-time", { text: ungrouped(text), anyYear })).result;
   return Math.max(0, lacksZone ? Date.parse(new Date(ms).toJSON().slice(0, -1)) : ms);
-}
-
-/** Milliseconds since 1970, or ISO 8601, which is local without a zone. Date.parse alone accepts nearly any text. @param {string} text */
-export function parseTime(text) {
-  const [, day, clock = "00:00", zone = ""] = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|[+-]\d\d:?\d\d)?)?$/.exec(text.trim()) ?? [];
-  const exists = new Date(`${day}T00:00Z`).toJSON()?.startsWith(day);
-  const ms = /^\d{1,15}$/.test(text.trim()) ? Number(text) : Date.parse(exists ? `${day}T${clock}${zone}` : "");
-  if (!(ms >= 0)) throw new Error("Enter a time such as 2026-03-01 14:30, or milliseconds since 1970.");
-  return ms;
 }
 
 /** Parses lines of NAME=VALUE. @param {string} text */

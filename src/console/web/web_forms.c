@@ -81,7 +81,7 @@ bool web_task_read_time(struct task *task)
         return refuse(task,
                       "Enter a time such as 2026-03-01 14:30, -7d, or milliseconds since 1970.");
     const char *mistake = timestamp_unit_mistake(time_ms);
-    if (mistake != NULL) {
+    if (mistake != NULL && !web_flag(task->call->input, "anyYear")) {
         talk_report(&task->talk, TALK_ERROR, "timestamp %lld %s", (long long)time_ms, mistake);
         return false;
     }

@@ -6,6 +6,7 @@
 #include "admin/moves/moves_status.h"
 #include "admin/repair/set_aside_left.h"
 #include "admin/repair/summary.h"
+#include "admin/resources/connections.h"
 #include "admin/tasks/activity.h"
 #include "admin/tasks/cluster_health.h"
 #include "admin/tasks/cluster_versions.h"
@@ -368,6 +369,20 @@ static bool load(struct task *task)
     return true;
 }
 
+static bool connections(struct task *task)
+{
+    struct connections_list found;
+    if (!connections_list(&task->talk, &(struct client_list_request){0}, &found) &&
+        found.count == 0)
+        return false;
+    size_t count = MIN(found.count, (size_t)limit_of(task, "limit"));
+    JSON_PUT(&task->result, JSON_OBJECT(NULL), JSON_UINT("total", found.count),
+             JSON_ARRAY("connections"));
+    for (size_t i = 0; i < count; i++)
+        connections_put_json(&task->result, &found.rows[i]);
+    return true;
+}
+
 /* ---- running a task -------------------------------------------------------------------------- */
 
 /* A call has descriptors reserved for one connection only. A high number shows that few are left,
@@ -474,6 +489,7 @@ bool web_task(struct web_call *call)
         {"topics",         topics                 },
         {"topic-loss",     topic_loss             },
         {"load",           load                   },
+        {"connections",    connections            },
         {"search",         web_task_search        },
         {"groups",         groups                 },
         {"plan-config",    plan_config            },

@@ -6,13 +6,15 @@ import { click, column, leave, open, see, shot, submit, walk } from "./steps.js"
 
 const LOGIN = ["security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", "sasl.username=admin", `sasl.password=${options.password}`];
 const CLIENT = ["-b", options.bootstrap, ...LOGIN.flatMap((each) => ["-X", each])];
-const BROKERS = '.card:has(h2:text-is("Brokers"))';
+const within = (title) => `.card:has(h2:text-is("${title}"))`;
+const BROKERS = within("Brokers");
 const confirm = (values, action) => leave(() => submit(values, action));
 const gone = (text, selector) => page.locator(selector).filter({ hasText: text }).first().waitFor({ state: "detached" });
+const isTask = (request, name) => request.postData()?.includes(`"name":"${name}"`);
 const act = async (...words) => assert.equal((await fetch(`http://${options.actions}/${words.join("/")}`, { method: "POST" })).status, 204);
 
-function dohle(line, client = CLIENT) {
-  const done = spawnSync(options.dohle, [...Array.isArray(line) ? line : line.split(" "), ...client], { encoding: "utf8", input: options.password, timeout: 120000 });
+function dohle(line, client = CLIENT, input = options.password) {
+  const done = spawnSync(options.dohle, [...Array.isArray(line) ? line : line.split(" "), ...client], { encoding: "utf8", input, timeout: 120000 });
   assert.equal(done.status, 0, done.stderr);
   return done;
 }
@@ -81,6 +83,174 @@ async function lists() {
   for (const { shown, undo } of tabs) if (undo) await shown.waitFor({ state: "detached" });
   await tabs.at(-1).tab.getByText(/does not exist.*Last read at/).waitFor();
   for (const { tab } of tabs) await tab.close();
+}
+
+async function newTab(path) {
+  const tab = await page.context().newPage();
+  await tab.goto(`http://${options.controller}/#/${path}`);
+  await tab.locator("main[aria-busy=false]:not(:has([aria-busy=true]))").waitFor();
+  return tab;
+}
+
+async function groupLists() {
+  const tabs = [await newTab("groups?q=tardy"), await newTab("topic?id=orders&tab=Consumers")];
+  const rows = tabs.map((tab) => tab.locator("tr", { hasText: "tardy" }));
+  for (const [offset, lag] of [[1000, "300"], [1258, "42"]]) {
+    dohle(`group reset-offsets tardy -t orders:0 --to-offset ${offset}`);
+    for (const row of rows) await row.locator(`td[data-label=Lag]:text-is("${lag}")`).waitFor();
+  }
+  assert.deepEqual(await tabs[0].locator("td:first-child").allTextContents(), ["tardy"]);
+  dohle("group delete tardy");
+  for (const row of rows) await row.waitFor({ state: "detached" });
+  for (const tab of tabs) await tab.close();
+}
+
+/** Describe on the cluster lists every group. Each further request for such a group would be in the audit log. */
+async function refusedGroups() {
+  dohle("acl add User:guest describe cluster");
+  await login("guest");
+  await open("groups");
+  await see("idle", "td");
+  await see("this needs Describe on the group", ".notice");
+  const asked = [];
+  const record = (request) => isTask(request, "groups") && asked.push(request.postData());
+  page.on("request", record);
+  for (let reading = 0; reading < 2; reading++) await page.waitForResponse((response) => /"ListGroups".*"broker":3/.test(response.request().postData() ?? ""));
+  page.off("request", record);
+  assert.deepEqual(asked, []);
+  await see("this needs Describe on the group", ".notice");
+  dohle("acl remove User:guest describe cluster");
+  await login("admin");
+}
+
+/** "busy" has a member with orders-0 and orders-1, which has never committed. */
+async function stuckAtFirstRecord() {
+  const expected = "no commit, up to 1,300";
+  await open("groups", { q: "busy" });
+  assert.deepEqual([await column(3), await column(4), await column(6)], [["Stable"], ["orders"], [expected]]);
+  assert.match((await column(7))[0], /^[1-9][\d,]*$/);
+  await open("topic", { id: "orders", tab: "Consumers", q: "busy" });
+  assert.deepEqual([await column(5), await column(6)], [["2"], [expected]]);
+  await open("group", { id: "busy" });
+  await see(new RegExp(`Total lag${expected}Lag in seconds[1-9]`), ".tiles");
+}
+
+async function subjectVersions() {
+  for (const id of ["growing", "ending"]) dohle(`schema register ${id} - --format avro`, CLIENT, '"int"');
+  const [latest, differences, ending] = [await newTab("subject?id=growing"), await newTab("subject?id=growing&tab=Differences"), await newTab("subject?id=ending")];
+  for (const tab of [latest, differences, ending]) await tab.getByRole("button", { name: "Delete version 1" }).waitFor();
+  dohle("schema register growing - --format avro", CLIENT, '"long"');
+  dohle("schema delete ending --yes");
+  await latest.locator("pre", { hasText: '"long"' }).waitFor();
+  await latest.getByRole("button", { name: "Delete version 2" }).waitFor();
+  assert.deepEqual(await latest.locator(`${within("Versions")} td:first-child`).allTextContents(), ["1", "2"]);
+  await differences.locator("ins", { hasText: '"long"' }).waitFor();
+  await ending.locator(".notice", { hasText: /not found/i }).waitFor();
+  assert.equal(await ending.locator("main :is(pre, button)").count(), 0);
+  for (const tab of [latest, differences, ending]) await tab.close();
+}
+
+async function recordTimes() {
+  const day = 86400000;
+  const timestamps = { epoch: 5000, old: Date.now() - 9 * day, recent: Date.now() - 3 * day, today: Date.now() - 60000 };
+  dohle("topic create dated");
+  dohle("produce dated --format json", CLIENT, Object.entries(timestamps).map(([key, timestamp]) => JSON.stringify({ key, value: "v", timestamp })).join("\n"));
+  await open("topic", { id: "dated" });
+  await confirm({ at: "-7d", until: "-1d" }, "Show");
+  assert.deepEqual(await column(4), ["recent"]);
+  const link = new URLSearchParams(page.url().split("?")[1]);
+  assert.match(`${link.get("at")} ${link.get("until")}`, /^\d{4}-\S+Z \d{4}-\S+Z$/);
+  const tokyo = await page.context().browser().newPage({ timezoneId: "Asia/Tokyo", storageState: await page.context().storageState() });
+  await tokyo.goto(page.url());
+  await tokyo.locator("main .card[aria-busy=false]").waitFor();
+  assert.deepEqual([tokyo.url(), await tokyo.locator("td:nth-child(4)").allTextContents()], [page.url(), ["recent"]]);
+  assert.equal(Date.parse(`${(await tokyo.locator("[name=at]").inputValue()).replace(" ", "T")}+09:00`), Date.parse(link.get("at")));
+  await tokyo.close();
+  for (const [at, until, keys] of [["-10d", "now", ["old", "recent", "today"]], ["4000", "1970-01-01 00:01", ["epoch"]], ["-1h", "1700000000000000", ["today"]]]) {
+    await open("protocol");
+    await leave(() => page.goto(`http://${options.controller}/#/topic?${new URLSearchParams({ id: "dated", from: "Time", at, until })}`));
+    assert.deepEqual(await column(4), keys, at);
+  }
+  await open("topic", { id: "dated", from: "Time", at: "2026-02-30T00:00:00Z" });
+  await see("Enter a time such as", ".notice");
+  await confirm({ at: "-1h" }, "Show");
+  assert.deepEqual(await column(4), ["today"]);
+  dohle("topic delete dated --yes");
+}
+
+async function versions() {
+  const { brokers } = JSON.parse(dohle("cluster brokers --json").stdout);
+  await open("brokers");
+  await see("Dohle", "td[data-label=Version]");
+  assert.deepEqual(await page.locator("td[data-label=Version]").allTextContents(), [0, 1, 2].map((i) => `Dohle ${brokers[i].version}`));
+}
+
+/** The page stays open while a topic begins and ceases to need every broker. */
+async function stopping() {
+  const [STOP, SPARE] = [within("Stopping this node"), within("Topics that can spare no broker")];
+  const overview = await newTab("");
+  await open("broker", { id: 2 });
+  await see("Safe to stop", `${STOP} .good`);
+  dohle("topic create strict --replication-factor 3 --config min.insync.replicas=3");
+  await see("Not safe to stop", `${STOP} .warn`);
+  await see("strict-0 would refuse acks=all writes", STOP);
+  const { obstacles } = JSON.parse(spawnSync(options.dohle, ["cluster", "health", "--without", "2", "--json", ...CLIENT], { encoding: "utf8" }).stdout).without;
+  const commands = await page.locator(`${STOP} .command`).allTextContents();
+  assert.deepEqual(commands, obstacles.flatMap((obstacle) => obstacle.commands));
+  await shot("not-safe-to-stop");
+  await overview.locator(SPARE).getByRole("link", { name: "strict" }).waitFor();
+  for (const command of commands) dohle(command.replace("dohle ", ""));
+  await see("Safe to stop", `${STOP} .good`);
+  await overview.locator(SPARE).waitFor({ state: "detached" });
+  await overview.close();
+  await page.route("**/api/task", (route) => (isTask(route.request(), "health") ? route.abort() : route.continue()));
+  await gone("Safe to stop", `${STOP} .pill`);
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+  dohle("topic delete strict --yes");
+}
+
+/** A broker needs many minutes to measure growth, so the disk is added to the real response. The suite cluster/without checks the forecast. */
+async function fillingDisk() {
+  const disk = { broker: 2, directory: options.markup, freeBytes: 6e9, growthBytesPerHour: 2e9, fullInSeconds: 10800, topics: [{ topic: "clicks" }] };
+  await page.route("**/api/task", async (route) => {
+    if (!isTask(route.request(), "health")) return route.continue();
+    const json = await (await route.fetch()).json();
+    json.result.health.fillingDisks.push(disk);
+    return route.fulfill({ json });
+  });
+  await open("");
+  await see(`Full in about 3 h Broker 2, ${options.markup}: 6 GB are free, and the logs grow by 2 GB an hour, most of all clicks.`, within("Disks that will be full"));
+  await see("Needs attention", "header .warn");
+  await shot("filling-disk");
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+  await gone("Disks that will be full", "h2");
+}
+
+async function connections() {
+  const CONNECTIONS = within("Connections");
+  await act("linger", 210);
+  await open("load");
+  await see(/first 200 of [2-9]\d\d, by user/, CONNECTIONS);
+  await see("1–10 of 200", CONNECTIONS);
+  await act("release");
+  await act("linger", 1);
+  await gone("These are the first", `${CONNECTIONS} p`);
+  const listed = dohle("client list --json").stdout.trim().split("\n").map((line) => JSON.parse(line)).find((row) => row.clientId === `${options.markup}0`);
+  await click("Client id", CONNECTIONS);
+  while (!(await column(3, CONNECTIONS)).includes(listed.clientId)) await click("Next", CONNECTIONS);
+  const cells = await page.locator(`${CONNECTIONS} tr`, { hasText: listed.clientId }).locator("td").allTextContents();
+  assert.deepEqual([0, 1, 4, 7].map((i) => cells[i]), ["admin", `${listed.address}:${listed.port}`, "2", "Metadata"]);
+  await page.locator(CONNECTIONS).scrollIntoViewIfNeeded();
+  await shot("connections");
+  await act("release");
+  await login("guest");
+  await open("load");
+  assert.equal(await page.locator(CONNECTIONS).count(), 0);
+  const refusal = await page.evaluate(async () => (await import("./console/api.js")).task("connections", { limit: 9 }).catch((error) => error.message));
+  assert.match(refusal, /this needs Describe on the cluster/);
+  await open("broker", { id: 2 });
+  await see("You lack the Describe permission on the cluster", within("Stopping this node"));
+  await login("admin");
 }
 
 /** The client is delayed for about five seconds after each request. */
@@ -299,5 +469,5 @@ async function outages() {
 
 dohle("user set carl");
 await login("admin");
-await walk(mechanisms, otherTab, transaction, lists, throttledClient, stoppedMirror, configs, numbersAndTimes, names, aclDeletion, refusedChanges,
-  missingPermissions, outages);
+await walk(mechanisms, otherTab, transaction, lists, groupLists, refusedGroups, stuckAtFirstRecord, recordTimes, versions, stopping, fillingDisk, connections,
+  subjectVersions, throttledClient, stoppedMirror, configs, numbersAndTimes, names, aclDeletion, refusedChanges, missingPermissions, outages);
