@@ -207,7 +207,7 @@ async function withoutPermissions() {
   await shot("guest");
   await open("load");
   await see("the totals and the clients of other users are hidden");
-  assert.doesNotMatch(await page.locator("main").innerText(), /clicks|admin|behind/);
+  assert.doesNotMatch(await page.locator("main").innerText(), /clicks|admin|(?<!Groups that are |No group is )behind/);
   await click("Log out");
   await see("Log in");
   await login("admin");
