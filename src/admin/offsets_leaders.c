@@ -1,4 +1,5 @@
 /* offsets_leaders.c - ListOffsets and DeleteRecords, batched by leader. See offsets.h. */
+#include "admin/offsets_routed.h"
 #include "admin/offsets_tagged.h"
 #include "gen/delete_records_request.h"
 #include "gen/delete_records_response.h"
@@ -29,6 +30,7 @@ struct leader_call {
     struct view delete_tags;
     struct offsets_tags *tags; /* By row; or NULL. */
     int32_t remote_timeout_ms; /* With `tags`. */
+    bool is_routed;            /* The rows have their leaders. */
 
     struct offset_row **batch;
     uint32_t batch_count;
@@ -176,7 +178,7 @@ static bool send_round(struct leader_call *call)
     struct offset_row *rows = call->rows->items;
     struct leader_request *requests = NULL;
     bool again = false;
-    assign_leaders(call);
+    if (!call->is_routed) assign_leaders(call);
     for (uint32_t first = 0; first < call->rows->count; first++) {
         if (!call->pending[first] || rows[first].error != KAFKA_NONE) continue;
         call->batch_count = 0;
@@ -190,6 +192,7 @@ static bool send_round(struct leader_call *call)
         request->call.to = TALK_BROKER(rows[first].leader);
         /* The next round finds the new leaders, but the console has only one. */
         request->call.attempts_max = call->talk->locate != NULL ? 0 : 1;
+        if (call->is_routed) request->call.timeout_ms = call->talk->timeout_ms;
         request->next = requests;
         requests = request;
         talk_start(call->talk, &request->call);
@@ -214,7 +217,7 @@ static bool run_call(struct leader_call call)
         call.pending[i] = call.rows->items[i].error == KAFKA_NONE;
     for (;;) {
         int64_t due_ms = talk_now_ms(call.talk) + talk_share_ms(call.talk, TALK_TO_BROKER);
-        if (!send_round(&call)) return true;
+        if (!send_round(&call) || call.is_routed) return true;
         /* A timeout uses all the time above the reserve, but the leader may have changed since. */
         bool timed_out = talk_now_ms(call.talk) >= due_ms;
         if (!talk_backoff(call.talk, timed_out ? 0 : reserve_ms)) return true;
@@ -242,6 +245,21 @@ bool offsets_list(struct talk *talk, struct offset_rows *rows, enum offsets_fiel
         .isolation_level = field == OFFSETS_STABLE ? READ_COMMITTED : 0,
         .field = fields[field].at,
     });
+}
+
+bool offsets_routed_list_range(struct talk *talk, struct offset_rows *rows)
+{
+    struct leader_call call = {.talk = talk,
+                               .rows = rows,
+                               .build = build_list,
+                               .take = take_list,
+                               .time_ms = TIME_EARLIEST,
+                               .field = offsetof(struct offset_row, start),
+                               .is_routed = true};
+    if (!run_call(call)) return false;
+    call.time_ms = TIME_LATEST;
+    call.field = offsetof(struct offset_row, end);
+    return run_call(call);
 }
 
 bool offsets_tagged_list_start(struct talk *talk,

@@ -173,6 +173,8 @@ static bool take_data(struct topic_reader *reader,
         take_error(reader, partition, data->error_code, "");
         return false;
     }
+    if (partition->broker == partition->leader || data->records.size > 0)
+        partition->was_looked_up = false;
     if (data->preferred_read_replica >= 0 && reader->options.rack.size > 0)
         partition->broker = data->preferred_read_replica;
     partition->shown.available = reader->options.uncommitted || data->last_stable_offset < 0

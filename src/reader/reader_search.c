@@ -104,19 +104,23 @@ static bool begin_batch(struct topic_reader *reader)
     cursor->in_batch = true;
     cursor->first_offset = partition->shown.next;
     cursor->previous_delta = -1;
+    cursor->records_left = header->record_count;
     cursor->skip_end = 0;
     return true;
 }
 
 /* The offset that the current record stands for. A broker that checks only the header of a batch
- * stores any offset deltas, and such records must neither be lost nor end the partition. */
+ * stores any offset deltas, and such records must neither be lost nor end the partition. Each
+ * leaves an offset for every record after it, so that a read can continue between any two. */
 static int64_t locate_record(struct topic_reader *reader)
 {
     struct reader_cursor *cursor = &reader->cursor;
     const struct batch_header *header = &cursor->header;
     int32_t delta = cursor->record.offset_delta;
     if (header->magic < 2) return MIN(cursor->record.offset, header->base_offset);
-    if (!batch_delta_follows(header, cursor->previous_delta, delta)) {
+    cursor->records_left--;
+    if (!batch_delta_follows(header, cursor->previous_delta, delta) ||
+        delta + cursor->records_left > header->last_offset_delta) {
         delta = cursor->previous_delta + (cursor->previous_delta < header->last_offset_delta);
         if (!cursor->partition->has_wrong_offsets)
             reader_notify(reader, cursor->partition, READER_WRONG_OFFSETS, header->base_offset, "");
@@ -216,7 +220,8 @@ struct topic_reader_event reader_search(struct topic_reader *reader)
                                                &cursor->header,
                                                cursor->is_aborted,
                                                cursor->record.offset,
-                                               ""};
+                                               "",
+                                               cursor->partition->shown.next - 1};
     }
     reader->step_bytes = 0;
     return (struct topic_reader_event){READER_STEP, .problem = ""};

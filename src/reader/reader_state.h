@@ -15,8 +15,12 @@ struct reader_partition {
     uint32_t number;
     struct uuid topic_id;
     int64_t start;
-    int32_t leader;
+    int32_t leader, leader_epoch;
     int32_t broker; /* The leader, or the replica that it has named. -1: waits for metadata. */
+    /* Metadata was requested since its leader last served it, or a follower sent it records. */
+    bool was_looked_up;
+    uint32_t denials;  /* Metadata responses in a row that lacked its topic, */
+    int64_t denied_ms; /* and the time of the first. */
     bool is_fetching;
     bool is_out_of_range;
     bool has_wrong_offsets;
@@ -52,6 +56,7 @@ struct reader_cursor {
     struct record record;
     int64_t first_offset;   /* Records of the batch before it are not wanted. */
     int32_t previous_delta; /* Of the record before. */
+    int64_t records_left;   /* In the batch, after `record`. */
     uint64_t skip_end;      /* The end of record_filter_skip()'s prefix, in the batch's records. */
 };
 
@@ -80,7 +85,12 @@ struct topic_reader {
     struct metadata_request metadata_request;
     struct arena metadata;
     int64_t metadata_due_ms;
-    uint32_t retries; /* Since the last progress. */
+    uint32_t retries;        /* Since the last progress. */
+    uint32_t metadata_count; /* Of requests. */
+    int32_t metadata_broker; /* That gets them. -1: any. */
+    bool metadata_has_failed;
+    int32_t *brokers; /* The ids in the last response. */
+    uint32_t broker_count, broker_capacity;
 };
 
 /* Each queues an event; the second also ends the partition. A partition has room for one event, so
@@ -116,8 +126,7 @@ void reader_fetch_cancel(struct topic_reader *reader, struct reader_fetch *fetch
 
 /* ---- reader_metadata.c ---- */
 
-#define READER_METADATA_MS 3000
-
+void reader_metadata_init(struct topic_reader *reader);
 /* Takes a response, and asks again if that is due. Returns when it is due, or INT64_MAX. */
 int64_t reader_metadata_step(struct topic_reader *reader);
 /* The partition waits for its leader to be looked up, after a pause. */

@@ -16,10 +16,9 @@ struct topic_reader *topic_reader_new(struct talk *talk, const struct topic_read
     if (own->fetch_wait_ms <= 0) own->fetch_wait_ms = FETCH_WAIT_MS;
     reader->talk = talk;
     reader->notices_end = &reader->notices;
-    reader->metadata_due_ms = talk_now_ms(talk) + READER_METADATA_MS;
     arena_init(&reader->arena, talk->mem, 0);
     reader_fetch_init_arena(reader, &reader->frames, &reader->response);
-    arena_init(&reader->metadata, talk->mem, 0);
+    reader_metadata_init(reader);
     compress_work_init(&reader->work, talk->mem);
     return reader;
 }
@@ -75,6 +74,7 @@ struct topic_reader_partition *topic_reader_add(struct topic_reader *reader,
     partition->shown.available = -1;
     partition->number = reader->count;
     partition->broker = partition->leader = known != NULL ? known->leader_id : -1;
+    partition->leader_epoch = known != NULL ? known->leader_epoch : -1;
     if (known_topic != NULL) partition->topic_id = known_topic->topic_id;
     reader->partitions[reader->count++] = partition;
     topic_reader_seek(reader, &partition->shown, next, end);

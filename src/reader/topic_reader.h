@@ -44,9 +44,11 @@ struct topic_reader_partition {
     int64_t time_ms;
     int64_t first_time_ms; /* Of the first record that was searched; -1 at first. */
     int64_t available; /* Where the last response says that readable records end; -1 at first. */
-    bool done;         /* It has reached `end`, or has failed. The caller may set it to true. */
-    bool paused;       /* For the caller to set: no more is fetched, but what was is returned. */
-    int16_t error;     /* Why it has failed. KAFKA_NONE: it has not. */
+    /* With OFFSET_OUT_OF_RANGE: the leader's log start offset and high watermark. */
+    int64_t log_start, log_end;
+    bool done;     /* It has reached `end`, or has failed. The caller may set it to true. */
+    bool paused;   /* For the caller to set: no more is fetched, but what was is returned. */
+    int16_t error; /* Why it has failed. KAFKA_NONE: it has not. */
 };
 
 enum topic_reader_kind {
@@ -76,6 +78,9 @@ struct topic_reader_event {
     bool aborted;
     int64_t offset;
     const char *problem; /* Never NULL. */
+    /* The offset at which a reader finds `record`. It rises within the partition's range, even if a
+     * producer has given the record another offset. */
+    int64_t position;
 };
 
 struct topic_reader_progress {

@@ -111,16 +111,10 @@ static bool resets_to(struct consume *consume, struct view names)
 /* A position beyond the end is an error, unless auto.offset.reset is given. */
 static bool reset_position(struct reading *reading, struct topic_reader_partition *partition)
 {
-    struct talk *talk = &reading->consume->client.talk;
-    struct offset_rows rows = {0};
     bool to_start = resets_to(reading->consume, VIEW("smallest,earliest,beginning"));
-    if (resets_to(reading->consume, VIEW("error")) ||
-        offsets_add(talk, &rows, partition->topic, partition->index) == NULL ||
-        !offsets_list(talk, &rows, to_start ? OFFSETS_START : OFFSETS_END) ||
-        rows.items->error != KAFKA_NONE)
-        return false;
-    topic_reader_seek(reading->reader, partition, to_start ? rows.items->start : rows.items->end,
-                      partition->end);
+    if (resets_to(reading->consume, VIEW("error"))) return false;
+    topic_reader_seek(reading->reader, partition,
+                      to_start ? partition->log_start : partition->log_end, partition->end);
     return true;
 }
 

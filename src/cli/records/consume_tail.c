@@ -26,7 +26,7 @@ static bool scan(struct search *s, int64_t first, int64_t end, int64_t wanted)
     s->found = -1;
     while (partition != NULL && !partition->done && s->found < 0 && cli_stop_signal == 0) {
         struct topic_reader_event event = topic_reader_next(reader, WAIT_MS);
-        if (event.kind == READER_MATCH && s->count++ == wanted) s->found = partition->next - 1;
+        if (event.kind == READER_MATCH && s->count++ == wanted) s->found = event.position;
     }
     bool counted = partition != NULL && partition->error == KAFKA_NONE;
     topic_reader_free(reader);
