@@ -323,6 +323,15 @@ const char *record_filter_add(struct record_filter *filter,
     return NULL;
 }
 
+uint32_t record_filter_instructions(const struct record_filter *filter)
+{
+    uint32_t most = 0;
+    for (const struct condition *condition = filter->first; condition != NULL;
+         condition = condition->next)
+        if (condition->regex != NULL) most = MAX(most, regex_instructions(condition->regex));
+    return most;
+}
+
 struct record_filter *record_filter_new(struct mem *mem,
                                         const struct record_filter_decoder *decoder)
 {

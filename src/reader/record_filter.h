@@ -59,6 +59,9 @@ void record_filter_free(struct record_filter *filter); /* Accepts NULL. */
 MUST_USE const char *record_filter_add(struct record_filter *filter,
                                        const struct record_filter_condition *condition);
 
+/* Of its largest expression: see regex_instructions(). A text that ignores case is one too. */
+uint32_t record_filter_instructions(const struct record_filter *filter);
+
 enum record_filter_result {
     FILTER_MISMATCH,
     FILTER_UNDECIDED, /* It depends on a key or value that could not be decoded. */

@@ -23,6 +23,7 @@ struct web {
     _Atomic int login_count; /* In progress. */
     _Atomic int search_count, long_search_count; /* In progress. */
     _Atomic int64_t search_refused_ms;           /* When one was last turned away. */
+    _Atomic int64_t search_paid_us;              /* When their CPU time will be paid for. */
     struct oidc_client sso;         /* Without its profile. An empty id: single sign-on is off. */
     _Atomic int sso_login_count;    /* In progress. */
     _Atomic int renewal_count;      /* Of sessions' tokens, in progress. */

@@ -63,7 +63,7 @@ static void drop_last(struct web_matches *matches, struct web_queue *queue)
 {
     struct web_match *match = web_queue_last(queue);
     queue->has_dropped = matches->has_dropped = true;
-    queue->dropped_offset = match->record.offset;
+    queue->dropped_offset = match->position;
     queue->dropped_ms = matches->cutoff_ms = match->record.timestamp_ms;
     web_matches_remove(matches, match);
 }
@@ -86,6 +86,7 @@ static struct view copy_to(uint8_t **at, struct view bytes)
 bool web_matches_add(struct web_matches *matches,
                      struct list *before,
                      const struct record *record,
+                     int64_t position,
                      enum web_match_kind kind)
 {
     bool copies = matches->keeps_bytes && kind != WEB_MATCH_UNDECODABLE;
@@ -97,6 +98,7 @@ bool web_matches_add(struct web_matches *matches,
     *match = (struct web_match){
         .kind = kind,
         .size_bytes = size_bytes,
+        .position = position,
         .record = {.offset = record->offset, .timestamp_ms = record->timestamp_ms}
     };
     if (copies) {

@@ -20,6 +20,7 @@ struct web_match {
     struct list link;
     enum web_match_kind kind;
     size_t size_bytes;    /* With `bytes`. */
+    int64_t position;     /* The reader's. The record's own offset may be wrong. */
     struct record record; /* Its key, value and headers are in `bytes`, if those are kept. */
     uint8_t bytes[];
 };
@@ -27,7 +28,7 @@ struct web_match {
 struct web_queue {
     struct list matches;
     bool has_dropped;
-    int64_t dropped_offset, dropped_ms; /* Of the last match that was dropped. */
+    int64_t dropped_offset, dropped_ms; /* The position and time of the last one dropped. */
 };
 
 struct web_matches {
@@ -49,6 +50,7 @@ struct web_matches {
 MUST_USE bool web_matches_add(struct web_matches *matches,
                               struct list *before,
                               const struct record *record,
+                              int64_t position,
                               enum web_match_kind kind);
 
 /* The queue whose first match is the next by time. NULL: all are empty. */

@@ -3,6 +3,7 @@
  * A slice reads in rounds, each with one reader. Towards later records, a round reads each
  * partition to its end. Towards earlier ones, it reads a window of offsets before those that were
  * searched. */
+#include <stdatomic.h>
 #include <stdlib.h>
 
 #include "console/web/web_cursor.h"
@@ -25,6 +26,11 @@
 #define LONG_SEARCHES_MAX 2 /* Leaves room for a page that only lists a few records. */
 #define CORES_MAX         2 /* For all searches together; at most half of the node's. */
 #define NICE_STEPS        5
+
+/* A match cannot be interrupted. If RE2's cache of states overflows, an instruction costs up to 7
+ * ns for each byte, so these keep a record of 1 MB near a second. A plain text has fewer states. */
+#define REGEX_INSTRUCTIONS_MAX 200
+#define TEXT_INSTRUCTIONS_MAX  500
 
 #define LIMIT_MAX           10000
 #define RESPONSE_BYTES      (8u << 20)
@@ -58,24 +64,40 @@ struct search {
     bool has_moved; /* Some offsets have been searched. */
     bool out_of_memory;
     int64_t share_millicores;
-    int64_t cpu_us, paced_us; /* The thread's CPU time, and when it will have been paid for. */
+    int64_t cpu_us; /* The thread's CPU time that has been charged. */
+    bool is_in_debt;
     uint64_t bytes, deleted;
 };
 
 /* ---- the share of the CPU -------------------------------------------------------------------- */
 
-static void pace(struct search *search)
+/* How long all searches must rest, for the CPU time that they have used. */
+static int64_t debt_ms(const struct web *web)
 {
+    return (web->search_paid_us - clock_now_us()) / 1000;
+}
+
+static void charge(struct search *search)
+{
+    struct web *web = search->task->call->web;
     int64_t cpu_us = clock_us(CLOCK_THREAD_CPUTIME_ID);
     int64_t used_us = cpu_us - search->cpu_us;
-    int64_t now_us = clock_now_us();
-    int64_t running = search->task->call->web->search_count;
+    /* Time without work counts for a moment only, so that the searches cannot save up. */
+    int64_t earliest_us = clock_now_us() - used_us - (WAIT_MS * 1000L);
+    int64_t cost_us = used_us * 1000 / search->share_millicores, paid_us = web->search_paid_us;
     search->cpu_us = cpu_us;
-    /* Time that it has spent waiting counts for a moment only, so that it cannot save up. */
-    search->paced_us = MAX(search->paced_us, now_us - used_us - (WAIT_MS * 1000L)) +
-                       (used_us * running * 1000 / search->share_millicores);
-    if (search->paced_us >= now_us + 1000)
-        (void)talk_sleep(&search->task->talk, MIN((search->paced_us - now_us) / 1000, SLICE_MS));
+    while (!atomic_compare_exchange_weak(&web->search_paid_us, &paid_us,
+                                         MAX(paid_us, earliest_us) + cost_us)) {
+    }
+}
+
+/* A debt that outlasts the sleep ends the slice, so that no thread waits for a closed page. */
+static void pace(struct search *search)
+{
+    charge(search);
+    int64_t sleep_ms = debt_ms(search->task->call->web);
+    search->is_in_debt = sleep_ms > SLICE_MS;
+    if (sleep_ms > 0) (void)talk_sleep(&search->task->talk, MIN(sleep_ms, SLICE_MS));
 }
 
 /* ---- choosing what to read ------------------------------------------------------------------- */
@@ -183,7 +205,7 @@ static void take_match(struct search *search,
     if (event->kind == READER_UNDECIDED) kind = WEB_MATCH_UNDECODABLE;
     /* A window is read from its far end, so each match goes before the window's former ones. */
     struct list *before = search->earlier ? part->mark->next : &part->queue->matches;
-    if (!web_matches_add(&search->matches, before, event->record, kind))
+    if (!web_matches_add(&search->matches, before, event->record, event->position, kind))
         search->out_of_memory = true;
     if (kind != WEB_MATCH_UNDECODABLE && search->matches.keeps_bytes && !search->whole)
         search->deadline_ms = MIN(search->deadline_ms, clock_now_ms() + MATCH_DELAY_MS);
@@ -265,7 +287,7 @@ static void end_window(struct search *search, struct part *part, int64_t growth)
     struct web_position *position = part->position;
     if (reading->next < reading->end) {
         for (struct web_match *match;
-             (match = web_queue_last(part->queue)) != NULL && match->record.offset < reading->end;)
+             (match = web_queue_last(part->queue)) != NULL && match->position < reading->end;)
             web_matches_remove(&search->matches, match);
         if (!reading->done && reading->next > part->first)
             position->window = MAX((reading->next - part->first) / 2, 1);
@@ -316,6 +338,7 @@ static void read_round(struct search *search, struct topic_reader *reader, uint3
         if (!search->has_moved) search->has_moved = topic_reader_progress(reader).offsets_done > 0;
         if (event.kind == READER_END) return;
         if (event.kind == READER_STEP) pace(search);
+        if (search->is_in_debt && search->has_moved) return;
         for (uint32_t i = 0; event.partition == NULL && i < count; i++)
             if (search->lagging[i]->reading != NULL) stop_if_unwanted(search, search->lagging[i]);
         int64_t now_ms = clock_now_ms();
@@ -437,6 +460,15 @@ static void respond(struct search *search)
 
 /* ---- a slice --------------------------------------------------------------------------------- */
 
+static const char *check_size(const struct record_filter *filter, bool is_regex)
+{
+    uint32_t most = is_regex ? REGEX_INSTRUCTIONS_MAX : TEXT_INSTRUCTIONS_MAX;
+    if (record_filter_instructions(filter) <= most) return NULL;
+    return is_regex
+               ? "the regular expression is too large for the console; use smaller repeat counts and character classes, or dohle consume --regex --grep"
+               : "the text is too long for the console; search for a part of it, or use dohle consume --grep";
+}
+
 static bool open_filter(struct search *search)
 {
     static const struct {
@@ -461,6 +493,7 @@ static bool open_filter(struct search *search)
         if (search->filter == NULL) search->filter = record_filter_new(&call->http->mem, &decoder);
         if (search->filter == NULL) problem = "out of memory";
         if (problem == NULL) problem = record_filter_add(search->filter, &condition);
+        if (problem == NULL && is_text) problem = check_size(search->filter, condition.is_regex);
         if (problem == NULL) continue;
         talk_report(&search->task->talk, TALK_ERROR, "%s: %s", kinds[i].label, problem);
         return false;
@@ -494,6 +527,7 @@ static bool open_parts(struct search *search)
 
 static bool read_slice(struct search *search)
 {
+    pace(search);
     if (!open_filter(search) || !web_cursor_open(search->task, &search->cursor) ||
         !open_parts(search))
         return false;
@@ -502,7 +536,7 @@ static bool read_slice(struct search *search)
     skip_unavailable(search);
     for (uint32_t count; !must_end(search) && (count = find_lagging(search)) > 0;) {
         run_round(search, count);
-        if (clock_now_ms() >= search->deadline_ms) break;
+        if (search->is_in_debt || clock_now_ms() >= search->deadline_ms) break;
     }
     if (must_end(search)) {
         talk_report(&search->task->talk, TALK_ERROR, "%s",
@@ -512,7 +546,6 @@ static bool read_slice(struct search *search)
         return false;
     }
     respond(search);
-    pace(search);
     return true;
 }
 
@@ -527,7 +560,6 @@ static bool run_slice(struct task *task)
                             .has_cutoff = json_object_object_get(input, "cutoffMs") != NULL,
                             .cutoff_ms = web_integer(input, "cutoffMs", 0),
                             .share_millicores = (int64_t)MIN(cpus, 2UL * CORES_MAX) * 500,
-                            .paced_us = clock_now_us(),
                             .cpu_us = clock_us(CLOCK_THREAD_CPUTIME_ID)};
     platform_thread_lower_priority(NICE_STEPS);
     web_schemas_begin(&search.schemas, task->call, web_text(input, "topic"));
@@ -535,6 +567,7 @@ static bool run_slice(struct task *task)
     web_matches_drop_all(&search.matches);
     web_schemas_end(&search.schemas);
     record_filter_free(search.filter);
+    charge(&search);
     return done;
 }
 
@@ -547,7 +580,8 @@ bool web_task_search(struct task *task)
     int running = ++web->search_count;
     int long_running = web->long_search_count += is_long;
     bool done = true;
-    if (running <= SEARCHES_MAX && (!is_long || long_running <= LONG_SEARCHES_MAX)) {
+    if (running <= SEARCHES_MAX && (!is_long || long_running <= LONG_SEARCHES_MAX) &&
+        debt_ms(web) <= SLICE_MS) {
         done = run_slice(task);
     } else {
         web->search_refused_ms = clock_now_ms();
