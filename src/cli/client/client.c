@@ -125,6 +125,8 @@ static enum cli_exit set_properties(struct client *client,
             cli_warn(client->cli, "the client property %s is unknown and has no effect", name);
         else if (result != RD_KAFKA_CONF_OK)
             code = (enum cli_exit)cli_fail(client->cli, CLI_USAGE, "setting %s: %s", name, error);
+        else if (client->only_settings)
+            client_tuning_warn_without_group(client, name, value);
     }
     return code;
 }

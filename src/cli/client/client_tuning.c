@@ -1,6 +1,7 @@
 /* client_tuning.c - see client_tuning.h. */
 #include "cli/client/client_tuning.h"
 
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -163,4 +164,32 @@ void client_tuning_reconcile(struct client *client, rd_kafka_type_t type, rd_kaf
     if (client_config_get(config, "fetch.max.bytes") != NULL &&
         fetch_bytes < number_of(client, conf, "message.max.bytes"))
         change(client, conf, "message.max.bytes", fetch_bytes, "fetch.max.bytes");
+}
+
+void client_tuning_warn_without_group(struct client *client, const char *name, const char *value)
+{
+    /* As fnmatch patterns of NAME=VALUE. */
+    /* clang-format off */
+    static const char *const quiet[] = {
+        /* consume_reader_options() and the admin client apply these. */
+        "auto.offset.reset=*", "check.crcs=*", "client.id=*", "client.rack=*", "debug=*", "fetch.max.bytes=*",
+        "fetch.message.max.bytes=*", "fetch.min.bytes=*", "fetch.wait.max.ms=*", "isolation.level=*",
+        "max.partition.fetch.bytes=*", "receive.message.max.bytes=*",
+        /* These ask for what happens anyway. */
+        "allow.auto.create.topics=false", "enable.auto.commit=false", "socket.keepalive.enable=true",
+        "socket.nagle.disable=true",
+        /* These are for `produce`, which may share the file. */
+        "acks=*", "batch.*", "compression.*", "delivery.*", "enable.gapless.guarantee=*", "enable.idempotence=*",
+        "linger.ms=*", "message.*", "partitioner=*", "queue.buffering.*", "queuing.strategy=*",
+        "request.required.acks=*", "retries=*", "sticky.partitioning.linger.ms=*", "transaction*",
+    };
+    /* clang-format on */
+    char setting[2 * CLIENT_SETTING_BYTES];
+    (void)snprintf(setting, sizeof(setting), "%s=%s",
+                   strncmp(name, "topic.", 6) == 0 ? name + 6 : name, value);
+    for (size_t i = 0; i < ARRAY_SIZE(quiet); i++)
+        if (fnmatch(quiet[i], setting, 0) == 0) return;
+    /* kafka-console-consumer creates the topic itself. */
+    if (client->tolerant && strcmp(name, "allow.auto.create.topics") == 0) return;
+    cli_warn(client->cli, "the client property %s has no effect without --group", name);
 }

@@ -146,3 +146,12 @@ def test_a_record_without_a_timestamp_can_be_copied(node):
     line = consume(node, "timeless", "--json").stdout
     check_dohle("produce", "timeless-copy", "--format", "json", "-b", node.address, input=line)
     assert json.loads(line)["timestamp"] == json.loads(consume(node, "timeless-copy", "--json").stdout)["timestamp"] == -1
+
+
+def test_a_setting_that_needs_a_group_is_named(node, tmp_path):
+    topic, unused = topic_with(node, "tuned", b"tea"), ["queued.max.messages.kbytes", "socket.receive.buffer.bytes", "reconnect.backoff.ms", "session.timeout.ms"]
+    (file := tmp_path / "client.properties").write_text("".join(f"{name}=10000\n" for name in [*unused, "fetch.max.wait.ms", "max.partition.fetch.bytes", "linger.ms"]))
+    options = ("-F", file, "-X", "socket.keepalive.enable=false", "-X", "socket.nagle.disable=true", "-X", "fetch.max.wait.ms=100")
+    done = consume(node, topic, *options)
+    assert done.stdout == "tea\n" and re.findall(r"property (\S+) has no effect without --group", done.stderr) == [*unused, "socket.keepalive.enable"], done
+    assert "no effect" not in consume(node, topic, *options, "--group", "tuned").stderr
