@@ -42,11 +42,15 @@ class Outside:
     def __init__(self, cluster, login_port):
         self.cluster, self.login_port = cluster, login_port
 
-    def ask(self, *request, node=1):
-        """Repeats the request until it has no error: a new leader may not lead yet."""
+    def ask(self, *request, leader_of=None):
+        """Repeats the request until it has no error. A new leader may not lead yet, and the leadership may move at any time."""
+        def attempt():
+            leader = self.cluster.partitions(leader_of[0], self.cluster[1])[leader_of[1]]["LeaderId"] if leader_of else 1
+            responses.append(self.cluster[max(leader, 1)].request(*request))
+            return not topic_calls.errors_of(responses[-1])
+
         responses = []
-        until(lambda: responses.append(self.cluster[node].request(*request)) or not topic_calls.errors_of(responses[-1]),
-              lambda: f"{request[0]}: {responses[-1]}")
+        until(attempt, lambda: f"{request[0]}: {responses[-1]}")
         return responses[-1]
 
     def partitions(self):
@@ -61,11 +65,10 @@ class Outside:
 
     def topic(self, name, partitions):
         values = []
-        for leader in {partition["LeaderId"] for partition in partitions}:
-            led = [partition["PartitionIndex"] for partition in partitions if partition["LeaderId"] == leader]
-            [starts] = self.ask(*topic_calls.list_offsets(name, led, -2), node=leader)["Topics"]
+        for index in range(len(partitions)):
+            [starts] = self.ask(*topic_calls.list_offsets(name, [index], -2), leader_of=(name, index))["Topics"]
             assert not any(start["Offset"] for start in starts["Partitions"]), f"{name} has lost records: {starts}"
-            for found in self.ask(*topic_calls.fetch(name, led), node=leader)["Responses"][0]["Partitions"]:
+            for found in self.ask(*topic_calls.fetch(name, [index]), leader_of=(name, index))["Responses"][0]["Partitions"]:
                 values += [record.value.decode() for data in batches.split(found["Records"] or b"") for record in batches.Batch(data).records()]
         configs = {key: entry["Value"] for key, entry in config_client.describe(self.cluster[1], config_client.TOPIC, name).items()
                    if entry["ConfigSource"] == 1 and "throttled" not in key}
@@ -94,9 +97,9 @@ class Outside:
 
     def write(self, name, values):
         """The records are an hour old."""
-        [leader] = [partition["LeaderId"] for partition in self.partitions()[name] if partition["PartitionIndex"] == 0]
+        self.cluster.settle()
         records = [batches.record(value.encode(), b"key", at) for at, value in enumerate(values)]
-        self.ask(*topic_calls.produce(name, {0: batches.batch(records, first_ms=int(time.time() - 3600) * 1000)}, acks=-1), node=leader)
+        self.ask(*topic_calls.produce(name, {0: batches.batch(records, first_ms=int(time.time() - 3600) * 1000)}, acks=-1), leader_of=(name, 0))
 
     def await_retention(self):
         """Kafka does not tell when it has checked."""
