@@ -121,7 +121,7 @@ const assignmentText = (member) => groupBy(/** @type {Message[]} */ (member.assi
 
 /** What explains the lag, or is missing from it. @param {Group} entry */
 const lagNotices = ({ lag, members, positions }) => [
-  lag?.expired ? `Records that expired before the group read them: ${count(lag.expired)}, in ${positions.filter((p) => p.expired).map(nameOf).join(", ")}.` : "",
+  lag?.expired ? `Records that expired before the group read them: up to ${count(lag.expired)}, in ${positions.filter((p) => p.expired).map(nameOf).join(", ")}.` : "",
   members.some((m) => m.throttled) ? `A quota throttles ${members.filter((m) => m.throttled).map((m) => m.id).join(", ")}.` : "",
 ].filter(Boolean).map((text) => notice(text, "warn"));
 
