@@ -1,6 +1,7 @@
 /* record_filter.c - see record_filter.h. */
 #include "reader/record_filter.h"
 
+#include <ctype.h>
 #include <stdio.h>
 
 #include "reader/json_field.h"
@@ -243,18 +244,34 @@ bool record_filter_must_decode(const struct record_filter *filter, const struct 
 
 /* ---- conditions ------------------------------------------------------------------------------ */
 
-/* "$.items[0].sku" becomes "items.0.sku". */
+/* "$.items[0].sku" becomes "items.0.sku", and "items[*].sku" becomes "items.sku". */
 static struct view read_path(struct arena *arena, struct view text)
 {
     uint8_t *path = arena_get(arena, (size_t)text.size + 1);
     uint32_t size = 0;
     if (begins_with(text, VIEW("$.")) || begins_with(text, VIEW("$["))) text = after(text, 1);
     for (uint32_t i = 0; path != NULL && i < text.size; i++) {
+        if (begins_with(after(text, i), VIEW("[*]"))) i += 2;
         uint8_t byte = text.data[i] == '[' ? '.' : text.data[i];
         if (byte != ']' && (byte != '.' || (size > 0 && path[size - 1] != '.')))
             path[size++] = byte;
     }
     return view_of(path, size - (size > 0 && path[size - 1] == '.'));
+}
+
+/* Returns what is wrong with the brackets in the path of "PATH=VALUE", or NULL. */
+static const char *check_brackets(struct view text)
+{
+    bool open = false;
+    for (uint32_t i = 0; i < text.size && text.data[i] != '='; i++) {
+        struct view rest = after(text, i);
+        if (text.data[i] == '[' && open) break;
+        if (text.data[i] == '[' || text.data[i] == ']') open = text.data[i] == '[';
+        /* read_path() drops the [*], so the index would choose from the outer array. */
+        if (begins_with(rest, VIEW("[*][")) && rest.size > 4 && isdigit(rest.data[4]))
+            return "an index cannot follow [*]; give two indexes, as in rows[2][0], or none";
+    }
+    return open ? "a [ is not closed; write it as in items[0].sku" : NULL;
 }
 
 /* Sets `name` and `value`. */
@@ -265,6 +282,7 @@ static void split(struct arena *arena, struct view text, bool is_regex, struct c
     out->value = sign == NULL ? VIEW_NULL : after(text, out->name.size + 1);
     if (out->kind != FILTER_FIELD) return;
     out->name = read_path(arena, trim(out->name));
+    if (begins_with(out->value, VIEW("="))) out->value = after(out->value, 1);
     out->value = trim(out->value);
     if (!is_regex && is_quoted(out->value))
         out->value = json_field_unescape(arena, view_of(out->value.data + 1, out->value.size - 2));
@@ -309,6 +327,8 @@ const char *record_filter_add(struct record_filter *filter,
     if (arena->failed) return "out of memory";
     if (added->kind == FILTER_FIELD && added->name.size == 0)
         return "it has no path, as in customer.id=42";
+    const char *problem = added->kind == FILTER_FIELD ? check_brackets(text) : NULL;
+    if (problem != NULL) return problem;
     if (!added->value.null && (condition->is_regex || condition->ignores_case)) {
         struct regex_search how = {!condition->is_regex, condition->ignores_case};
         added->regex = regex_new_search(arena, added->value, how, &fault);

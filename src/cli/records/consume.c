@@ -351,8 +351,8 @@ static void hint_at_json(struct cli *cli)
 static enum cli_exit choose_partitions(struct consume *consume)
 {
     struct talk *talk = &consume->client.talk;
-    enum cli_exit code = CLI_OK;
     if (topic_pattern_expand(talk, TOPIC_PATTERN_REQUIRED) < 0) return CLI_FAILED;
+    enum cli_exit code = consume_filter_check_topics(consume);
     for (int i = 0; code == CLI_OK && i < talk->cli->word_count; i++)
         code = offsets_add_chosen(talk, &consume->rows, talk->cli->words[i]);
     if (code != CLI_OK) hint_at_json(talk->cli);
@@ -387,7 +387,7 @@ static enum cli_exit read_topics(struct consume *consume,
         hint_at_storage(consume);
         code = CLI_FAILED;
     }
-    return consume_filter_report(consume) ? code : CLI_FAILED;
+    return consume_filter_report(consume, code) ? code : CLI_FAILED;
 }
 
 /* Fewer records than --count are an error only with --wait. */

@@ -109,6 +109,7 @@ struct consume {
     rd_kafka_queue_t *queue;    /* For the results of a group's commits. */
     struct consume_headers *headers; /* Of a group's records. NULL until it is needed. */
     bool follow;
+    bool ends_at_time;   /* --until is a time, and the start is not after it. */
     uint64_t limit;      /* Records; 0: no limit. */
     int64_t deadline_ms; /* Of --wait, on clock_now_ms(); 0: none. */
     bool hinted_at_wait;
@@ -186,8 +187,10 @@ void consume_headers_close(struct consume *consume);
 
 /* Sets `filter` from the options (consume_filter.c). Errors are printed. */
 MUST_USE enum cli_exit consume_filter_open(struct consume *consume, struct cli *cli);
-/* Prints how much was searched. False: matches may be missing. */
-MUST_USE bool consume_filter_report(struct consume *consume);
+/* Refuses a missing topic that seems to be a filter's value, as in `--field id 42`. */
+MUST_USE enum cli_exit consume_filter_check_topics(struct consume *consume);
+/* Prints how much was searched. `code` is the result of reading. False: matches may be missing. */
+MUST_USE bool consume_filter_report(struct consume *consume, enum cli_exit code);
 
 /* Moves each row's `target` back from the Nth offset before the end to the Nth record that will be
  * printed (consume_tail.c). It warns if that is not possible. */

@@ -26,6 +26,36 @@ static void warn_about_offset(struct consume *consume, const struct consume_from
             (long long)from->number, (long long)end);
 }
 
+/* Two times may give the same offsets, so they are compared themselves. */
+static bool is_reversed(const struct consume *consume,
+                        const struct consume_from *from,
+                        const struct consume_from *until)
+{
+    if (from->where == CONSUME_TIME && until->where == CONSUME_TIME)
+        return from->number > until->number;
+    bool reversed = false;
+    for (uint32_t i = 0; i < consume->rows.count; i++) {
+        const struct offset_row *row = &consume->rows.items[i];
+        if (row->error != KAFKA_NONE) continue;
+        if (row->target < consume->parts[i].stop) return false;
+        reversed = reversed || row->target > consume->parts[i].stop;
+    }
+    return reversed;
+}
+
+static void check_range(struct consume *consume,
+                        const struct consume_from *from,
+                        const struct consume_from *until)
+{
+    struct cli *cli = consume->client.cli;
+    const char *start = cli_has(cli, "tail") ? "tail" : "from";
+    if (cli_has(cli, start) && is_reversed(consume, from, until))
+        cli_warn(cli, "the start (--%s %s) is after the end (--until %s)", start,
+                 cli_value(cli, start), cli_value(cli, "until"));
+    else
+        consume->ends_at_time = until->where == CONSUME_TIME;
+}
+
 static bool find_targets(struct consume *consume, const struct consume_from *where)
 {
     if (!consume_where(&consume->client.talk, &consume->rows, where)) return false;
@@ -49,6 +79,7 @@ static bool plan(struct consume *consume,
         consume->parts[i].stop = until != NULL ? rows->items[i].target : INT64_MAX;
     if (!find_targets(consume, from)) return false;
     warn_about_offset(consume, from);
+    if (until != NULL) check_range(consume, from, until);
     /* Following would leave out the missing partitions for good. */
     if (!offsets_report(talk, rows)) consume->follow = false;
     for (uint32_t i = 0; i < rows->count && !consume->follow; i++) {

@@ -253,10 +253,10 @@ def conditions(draw):
     ignores_case, is_regex = draw(st.sampled_from([False, False, True])), draw(st.sampled_from([False, False, False, True]))
     words = st.sampled_from(["order-[0-9]+", "M[üu]ller", "^tea", "tea|7", "desk", "[0-9]", "two\\nlines", "(say|c:)[^x]+"] if is_regex else WORDS)
     parts = st.sampled_from(["der-1", "ller", "ü", "u00fc", '"id":7', "sku", "trace", '"tea"', "\\", "12.5", "absent"])
-    paths = st.sampled_from(["id", "name", "items.sku", "items[0].sku", "$.items[1]", ".name", "items", "a.b", "größe", "id.id", "price", "state", "sku.0"])
+    paths = st.sampled_from(["id", "name", "items.sku", "items[0].sku", "items[*].sku", "$.items[1]", ".name", "items", "a.b", "größe", "id.id", "price", "state", "sku.0"])
     values = words if is_regex else words | st.sampled_from(["7", "70", "7.0", "12.5", "true", "null", '"7"', '"M\\u00fcller"', "tea"])
     texts = {"grep": words if is_regex else words | parts, "key": words,
              "header": st.tuples(st.sampled_from(HEADERS).map(bytes.decode), words.map("={}".format) | st.just("")).map("".join),
-             "field": st.tuples(paths, st.sampled_from(["=", " = "]), values).map("".join) | paths}
+             "field": st.tuples(paths, st.sampled_from(["=", " = ", "==", " == "]), values).map("".join) | paths}
     kinds = draw(st.lists(st.sampled_from(["field", "field", "grep", "grep", "key", "header"]), min_size=1, max_size=3).filter(lambda k: k.count("key") < 2))
     return [Condition(kind, draw(texts[kind]), ignores_case, is_regex) for kind in kinds[:draw(st.sampled_from([1, 1, 1, 3, 0]))]]

@@ -79,8 +79,8 @@ def scalars(node):
 
 
 def has_field(condition, text):
-    path, sign, wanted = (part.strip() for part in condition.text.partition("="))
-    wanted = wanted.encode()
+    path, sign, wanted = condition.text.partition("=")
+    path, wanted = path.strip().replace("[*]", ""), wanted.removeprefix("=").strip().encode()
     if is_quoted(wanted) and not condition.is_regex:
         wanted = unescape(wanted[1:-1])
     try:

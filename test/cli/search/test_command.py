@@ -42,7 +42,8 @@ def running(node, *words, **options):
 
 @pytest.mark.parametrize("options, message", [
     ("--regex", "give a pattern such as 'orders-\\*' as the topic"), ("-i", "--ignore-case needs --grep"), ("--key a --key b", "--regex --key 'first|second'"),
-    ("--grep ( -E", 'invalid --grep "\\(": missing closing'), ("--field =7", "it has no path"), ("--schema-id-prefix no", "needs --key-schema")])
+    ("--grep ( -E", 'invalid --grep "\\(": missing closing'), ("--field =7", "it has no path"), ("--schema-id-prefix no", "needs --key-schema"),
+    ("--field items[0.sku=s3", r"a \[ is not closed"), ("--field a[0[1]", "is not closed"), ("--field rows[*][0]=1", "an index cannot follow")])
 def test_a_wrong_filter_is_refused(node, options, message):
     assert re.search(message, consume(node, "any", *options.split(), status=2).stderr)
 
@@ -53,6 +54,67 @@ def test_a_search_says_how_much_it_has_searched(node):
     assert done.stdout == "tea\nmore tea\n" and re.fullmatch(r"searched 3 records \(\d+ bytes\) in [\d.]+ s; 2 matched\n", done.stderr), done
     assert consume(node, topic, "--grep", "coffee").stderr.endswith("; 0 matched\n")
     assert consume(node, topic).stderr == ""
+
+
+ORDER = b'{"customer": {"id": 42}, "items": [{"sku": "s1"}, {"sku": "s3"}], "sum": "=A[1", "dc:title": "tea"}'
+
+
+def test_other_spellings_of_a_field(node):
+    topic = topic_with(node, "spellings", ORDER, b'{"customer": {"id": 4}, "items": [{"sku": "s1"}]}')
+    for field in "customer.id==42", "customer.id == 42", "items[*].sku=s3", 'sum="=A[1"', "sum = =A[1", "dc:title":
+        done = consume(node, topic, "--field", field, "--print", "%o")
+        assert done.stdout == "0" and "hint" not in done.stderr, done
+
+
+def test_a_filter_without_its_equals_sign_gets_a_hint(node):
+    topic = topic_with(node, "signs", ORDER, headers=[(b"src", b"app")])
+    for words, status, hint in ((("--header", "src:app"), 0, "--header src=app"), (("--field", "customer.id:42"), 0, "--field customer.id=42"),
+                                (("--field", "customer.id", "42"), 1, "--field customer.id=42"), (("--header", "src", "my app"), 1, "--header 'src=my app'")):
+        done = consume(node, topic, *words, status=status)
+        assert done.stdout == "" and done.stderr.endswith(f"give {hint}\n") and "topic create" not in done.stderr, done
+    assert "hint" not in consume(node, topic, "--header", "src=a:b").stderr
+    assert 'did you mean "signs"' in consume(node, "sings", "--field", "customer.id", status=1).stderr
+
+
+def timed_topic(node, name, *times):
+    create(node, name)
+    for time in times:
+        assert produce_errors(node, name, batches.batch(values=[b"a%d" % time], first_ms=1700000000000 + time)) == [0]
+    return name
+
+
+def test_a_search_says_that_it_ended_before_late_records(node):
+    topic = timed_topic(node, "late", 1000, 9000, 2000)
+    done = consume(node, topic, "--grep", "a", "--until", "@1700000005000")
+    assert done.stdout == "a1000\n" and "the search ended at each partition's first record at or after the --until time" in done.stderr, done
+    for end in "@1700000009001", "1":
+        assert "warning" not in consume(node, topic, "--grep", "a", "--until", end).stderr
+    done = consume(node, topic, "--until", "@1700000005000")
+    assert (done.stdout, done.stderr) == ("a1000\n", "")
+
+
+def test_a_start_after_the_end_gets_a_warning(node):
+    topic = timed_topic(node, "reversed", 1000, 2000, 3000)
+    for start, end in ("-12h", "-1d"), ("2", "1"), ("-1", "@1700000001500"):
+        done = consume(node, topic, "--grep", "a", "--from", start, "--until", end)
+        assert f"the start (--from {start}) is after the end (--until {end})" in done.stderr and done.stderr.count("warning") == 1, done
+    for start, end in ("-1d", "-12h"), ("1", "1"), ("1", "2"):
+        assert consume(node, topic, "--from", start, "--until", end).stderr == ""
+
+
+def test_a_group_says_that_it_has_passed_undecoded_records(node):
+    search = topic_with(node, "passed", framed(12345, b"unknown")), "--field", "id=1"
+    assert "group" not in consume(node, *search, status=1).stderr
+    errors = consume(node, *search, "--group", "passer", status=1).stderr
+    assert "the group has moved past them" in errors and "searched 0 records" in consume(node, *search, "--group", "passer").stderr, errors
+    check_dohle(*re.search(r"`dohle (group reset-offsets .*)`", errors)[1].split(), "-b", node.address)
+    assert "searched 1 record " in consume(node, *search, "--group", "passer", status=1).stderr
+
+
+def test_the_hint_at_schemas_leaves_out_what_was_given(node):
+    search = topic_with(node, "hinted", framed(12345, b"unknown")), "--field", "id=1"
+    assert "give their schemas with --decode, " in consume(node, *search, status=1).stderr
+    assert "give their schemas with --schema-registry URL or " in consume(node, *search, "--decode", status=1).stderr
 
 
 def test_the_built_in_registry_decodes_for_a_filter_in_any_format(node):
