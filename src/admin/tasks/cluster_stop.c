@@ -368,10 +368,26 @@ static bool is_in_quorum(const struct health *health, int32_t node)
     return false;
 }
 
+/* A refused store that is only a note is usable, and a restart is how to apply it. */
+static void examine_stores(struct health *health)
+{
+    for (const struct cluster_problem *at = health->reported.first; at != NULL; at = at->next)
+        if (at->broker == health->stop.node && at->report.severity == SEVERITY_ERROR &&
+            problem_find(at->report.name) == PROBLEM_TLS_STORE_REFUSED)
+            add_general(
+                health, STOP_NO_RESTART,
+                FORMAT(health, "node %d would restart with an unusable TLS store: %.*s", at->broker,
+                       VIEW_ARG(at->report.detail)),
+                VIEW(
+                    "correct the file, or put the previous one back, and wait until the node has read it"),
+                wait_command(health));
+}
+
 void cluster_stop_examine(struct health *health)
 {
     int32_t node = health->stop.node;
     bool knows_quorum = examine_quorum(health);
+    examine_stores(health);
     if (health->broker_count == 0)
         add_general(health, STOP_UNKNOWN, VIEW("could not list the brokers"), VIEW("try again"),
                     wait_command(health));
@@ -395,7 +411,8 @@ void cluster_stop_put_json(struct json_writer *w, const struct cluster_stop *sto
     static const char *const effects[STOP_EFFECTS] = {[STOP_UNKNOWN] = "unknown",
                                                       [STOP_QUORUM_OFFLINE] = "quorum-offline",
                                                       [STOP_OFFLINE] = "offline",
-                                                      [STOP_NO_WRITES] = "no-writes"};
+                                                      [STOP_NO_WRITES] = "no-writes",
+                                                      [STOP_NO_RESTART] = "no-restart"};
     JSON_PUT(w, JSON_OBJECT("without"), JSON_INT("node", stop->node),
              JSON_BOOL("safe", stop->count == 0), JSON_ARRAY("obstacles"));
     for (int effect = 0; effect < STOP_EFFECTS; effect++)

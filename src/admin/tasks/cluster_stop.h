@@ -1,7 +1,8 @@
 /* cluster_stop.h - whether a node may be stopped, and which topics can spare no broker.
  *
  * A node may be stopped if, without it, the quorum has a majority and every partition with a
- * replica on it accepts writes with acks=all. Whatever could not be seen is an obstacle too.
+ * replica on it accepts writes with acks=all. Whatever could not be seen is an obstacle too, and so
+ * is a TLS store with which the node could not start again.
  *
  * It is a part of cluster_health.h, and uses what that check has observed. */
 #pragma once
@@ -12,7 +13,14 @@
 struct health;
 
 /* In the order in which obstacles are listed. */
-enum stop_effect { STOP_UNKNOWN, STOP_QUORUM_OFFLINE, STOP_OFFLINE, STOP_NO_WRITES, STOP_EFFECTS };
+enum stop_effect {
+    STOP_UNKNOWN,
+    STOP_QUORUM_OFFLINE,
+    STOP_OFFLINE,
+    STOP_NO_WRITES,
+    STOP_NO_RESTART,
+    STOP_EFFECTS
+};
 
 /* The partitions of one topic that share an effect and a cause, or the whole cluster. The texts are
  * in the talk's arena. */

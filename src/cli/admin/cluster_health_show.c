@@ -123,6 +123,11 @@ static int run(struct cli *cli)
     if (cli_integer(cli, "wait", (struct cli_range){0, 86400}, &seconds) != CLI_OK ||
         cli_integer(cli, "without", (struct cli_range){0, INT32_MAX}, &without) != CLI_OK)
         return CLI_USAGE;
+    int at = 0;
+    (void)cli_next(cli, "without", &at);
+    if (cli_next(cli, "without", &at) != NULL)
+        return cli_fail(cli, CLI_USAGE,
+                        "--without can be given only once; check and stop one node at a time");
     struct query query = {cli, .without = (int32_t)without};
     return passes_in_time(&query, clock_now_ms() + seconds * 1000) ? CLI_OK
                                                                    : check(&query, INT64_MAX);
@@ -144,7 +149,7 @@ const struct cli_command command_cluster_health = {
         "The exit code is 0 if every registered broker is unfenced and reachable, no disk is offline, full, hung or slow, every voter follows the quorum leader, "
         "every partition has a full ISR and a leader that commits its records, and no broker reports a problem such as a damaged replica or a failing tiered store. One check ends within --timeout. It says what it could not check, such as the topics that the user may not describe.\n\n"
         "With --without, the exit code is 0 if the quorum would keep its majority without that node, and every partition with a replica there would accept acks=all writes. "
-        "It is 1 if that cannot be told. Other problems do not count. --wait ends early if only a command can remove the obstacles.",
+        "It is 1 if that cannot be told, or if the broker has an unusable keystore or truststore. Other problems do not count. --wait ends early if only a command can remove the obstacles.",
     .options = options,
     .run = run,
     .examples = "# Find out whether node 2 may be stopped.\n"

@@ -31,6 +31,12 @@ def refusal(node_id, *at):
     return text
 
 
+@pytest.mark.parametrize("options", ["--without 1,2", "--without 1 --without 2"])
+def test_several_nodes_are_refused(options):
+    done = check_dohle("cluster", "health", *options.split(), status=2)
+    assert "--without" in done.stderr and not done.stdout
+
+
 def test_topics_with_too_few_replicas():
     with Cluster(combined=["dohle"] * 3, settings=SETTINGS | {MIN_ISR: 2, "offsets.topic.replication.factor": 2}) as cluster:
         at = ("-b", cluster.start().bootstrap)
