@@ -177,14 +177,29 @@ static int16_t error_of(const topic_metadata *topic, struct uuid known_id)
 /* Nothing is fetched in the meantime, because the name may now be that of another topic. */
 static void take_denial(struct topic_reader *reader,
                         struct reader_partition *partition,
-                        int16_t error)
+                        int16_t error,
+                        const char *problem)
 {
     int64_t now_ms = talk_now_ms(reader->talk);
     if (partition->denials++ == 0) partition->denied_ms = now_ms;
-    (void)snprintf(reader->problem, sizeof(reader->problem), "%s", talk_error_text(error));
+    (void)snprintf(reader->problem, sizeof(reader->problem), "%s",
+                   *problem != '\0' ? problem : talk_error_text(error));
     move(reader, partition, -1);
     if (partition->denials >= DENIALS_MIN && now_ms - partition->denied_ms >= DENIED_MS)
-        reader_give_up(reader, partition, error, "");
+        reader_give_up(reader, partition, error, problem);
+}
+
+/* Only a broker's rejection ends anything: a token provider that fails may return. A partition that
+ * has a broker goes on, because its connection may have logged in earlier. */
+static void take_failed_login(struct topic_reader *reader, const char *problem)
+{
+    bool is_rejected = strstr(problem, "rejected the SASL login") != NULL;
+    for (uint32_t i = 0; i < reader->count; i++) {
+        struct reader_partition *partition = reader->partitions[i];
+        if (partition->broker >= 0 || partition->shown.done) continue;
+        (void)snprintf(reader->problem, sizeof(reader->problem), "%s", problem);
+        if (is_rejected) take_denial(reader, partition, KAFKA_SASL_AUTHENTICATION_FAILED, problem);
+    }
 }
 
 static void take_topic(struct topic_reader *reader,
@@ -200,7 +215,7 @@ static void take_topic(struct topic_reader *reader,
         if (error == KAFKA_NONE)
             sorted.items[i]->denials = 0;
         else if (!sorted.items[i]->shown.done)
-            take_denial(reader, sorted.items[i], error);
+            take_denial(reader, sorted.items[i], error, "");
     for (int32_t i = 0; error == KAFKA_NONE && i < topic->partitions.count; i++) {
         const partition_metadata *now = &topic->partitions.items[i];
         uint32_t at = position_of(sorted, topic->name, now->partition_index);
@@ -280,6 +295,8 @@ int64_t reader_metadata_step(struct topic_reader *reader)
         reader->metadata_has_failed = response == NULL || response->brokers.count <= 0;
         if (!reader->metadata_has_failed)
             take_response(reader, response);
+        else if (call->failure == DIAL_SASL_FAILED)
+            take_failed_login(reader, call->problem);
         else if (reader->problem[0] == '\0')
             (void)snprintf(reader->problem, sizeof(reader->problem), "%s", call->problem);
         reader->metadata_due_ms = talk_now_ms(reader->talk) + REFRESH_MS;
