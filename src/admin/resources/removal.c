@@ -330,8 +330,11 @@ bool removal_plan_user(struct talk *talk, struct view user, bool force, struct r
     }
     talk_report(talk, TALK_ERROR, "user \"%.*s\" has no SCRAM credential, ACL or quota",
                 VIEW_ARG(user));
-    talk_report(talk, TALK_HINT,
-                "give the name without \"" USER_TYPE "\", as `dohle user list` shows it");
+    if (view_skip(&user, USER_TYPE))
+        talk_report(talk, TALK_HINT,
+                    "give the name without \"" USER_TYPE "\", as `dohle user list` shows it");
+    else
+        talk_report(talk, TALK_HINT, "`dohle user list` and `dohle acl list` show the users");
     return false;
 }
 

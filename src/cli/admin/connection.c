@@ -134,8 +134,9 @@ static int run_list(struct cli *cli)
 
 /* ---- close ----------------------------------------------------------------------------------- */
 
-static int close_selected(struct talk *talk, void *order)
+static int close_selected(struct talk *talk, void *context)
 {
+    const struct client_close_request *order = context;
     struct cli *cli = talk->cli;
     struct clients_closed counts;
     bool complete = connections_close(talk, order, &counts);
@@ -149,6 +150,11 @@ static int close_selected(struct talk *talk, void *order)
         cli_warn(cli,
                  "left %u connection%s of the nodes open; to close those too, add --include-nodes",
                  counts.kept, counts.kept == 1 ? "" : "s");
+    if (complete && !order->user.null && counts.closed == 0 && counts.kept == 0)
+        cli_warn(
+            cli,
+            "no connection of user \"%.*s\" matched; `dohle client list` shows who is connected",
+            VIEW_ARG(order->user));
     return complete ? CLI_OK : CLI_FAILED;
 }
 

@@ -127,6 +127,36 @@ static int delete_user(struct talk *talk, struct view user)
     return found ? CLI_OK : user_failed(talk, user, KAFKA_RESOURCE_NOT_FOUND);
 }
 
+/* Whether the command would delete the credential of its own login, and leave its user no other. */
+static bool locks_caller_out(struct talk *talk)
+{
+    const struct cli *cli = talk->cli;
+    const struct sasl_login *login = talk->security.login;
+    bool is_named = false;
+    for (int i = 0; i < cli->word_count; i++)
+        is_named |= is_own(talk, view_of_string(cli->words[i]));
+    if (!is_named || !is_selected(cli, login->mechanism) ||
+        (login->mechanism != SASL_SCRAM_SHA_256 && login->mechanism != SASL_SCRAM_SHA_512))
+        return false;
+    if (!cli_has(cli, "mechanism")) return true;
+    const struct describe_user_scram_credentials_response *response = users_describe(talk);
+    for (int32_t i = 0; response != NULL && i < response->results.count; i++)
+        if (is_own(talk, response->results.items[i].user))
+            return response->results.items[i].credential_infos.count <= 1;
+    return true;
+}
+
+/* A script is only warned, because this command does not require --yes. */
+static int confirm_lockout(struct talk *talk)
+{
+    if (!locks_caller_out(talk)) return CLI_OK;
+    cli_warn(
+        talk->cli,
+        "this deletes your own last SCRAM credential; to log in with SCRAM again, you need an administrator to run `dohle user set` for you");
+    if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) return CLI_OK;
+    return (int)cli_confirm(talk->cli, "Delete it?");
+}
+
 static int purge(struct talk *talk, void *context)
 {
     struct removal plan;
@@ -146,8 +176,10 @@ static int run_delete(struct cli *cli)
     if (cli_has(cli, "dry-run") || cli_has(cli, "force"))
         return cli_fail(cli, CLI_USAGE, "--dry-run and --force need --purge");
     struct talk talk;
-    int opened = (int)talk_open(cli, &talk), code = opened;
-    for (int own = 0; opened == CLI_OK && own <= 1; own++)
+    int code = (int)talk_open(cli, &talk);
+    if (code == CLI_OK) code = confirm_lockout(&talk);
+    bool proceeds = code == CLI_OK;
+    for (int own = 0; proceeds && own <= 1; own++)
         for (int i = 0; i < cli->word_count; i++) {
             struct view user = view_of_string(cli->words[i]);
             if (is_own(&talk, user) == own && delete_user(&talk, user) != CLI_OK) code = CLI_FAILED;
@@ -251,7 +283,7 @@ const struct cli_command command_user_delete = {
     .arguments =
         "NAME... [-b HOST:PORT] [--json]\nNAME --purge [--dry-run] [--yes] [--force] [OPTIONS]",
     .about =
-        "Deletes the SCRAM credentials. Dohle also closes the connections that logged in with them, and removes the delegation tokens of a user who has no credential left.\n\n"
+        "Deletes the SCRAM credentials. Dohle also closes the connections that logged in with them, and removes the delegation tokens of a user who has no credential left. It warns before it deletes your own last credential, and on a terminal it asks for confirmation.\n\n"
         "The ACLs and quotas remain, unless you add --purge. That also works for a user who logs in another way, and needs Alter and AlterConfigs on the cluster. It keeps an ACL without which somebody would gain access. The exit code is 1 if an ALLOW ACL remains, or if nothing was removed.",
     .options = delete_options,
     .words_min = 1,

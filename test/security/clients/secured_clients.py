@@ -5,7 +5,7 @@ import json
 
 import kmsg
 import sasl
-from dohle import check_dohle
+from dohle import DOHLE, check_dohle
 from nodes import Cluster
 
 PASSWORD = "secret"
@@ -45,6 +45,11 @@ class Secured(Cluster):
 
     def json(self, *words, **options):
         return [json.loads(line) for line in self.dohle(*(words[0].split() if len(words) == 1 else words), "--json", **options).stdout.splitlines()]
+
+    def command(self, line, user):
+        """The whole command line, with a SCRAM-SHA-256 login."""
+        login = "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=SCRAM-SHA-256", f"sasl.username={user}", f"sasl.password={PASSWORD}"
+        return [DOHLE, *line.split(), "-b", self[1].address, *(f"-X{option}" for option in login)]
 
     def link(self, node=1, client="test"):
         link = self.links.enter_context(kmsg.Connection(self[node].port))

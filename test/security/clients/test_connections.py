@@ -1,6 +1,7 @@
 """`dohle client list` and `close`, on two nodes with three shards each."""
 import json
 import struct
+import subprocess
 from unittest.mock import patch
 
 import kmsg
@@ -90,6 +91,39 @@ def test_logins_with_an_old_password_are_marked_and_closed(cluster):
     assert cluster.dohle("client list --user alice").stdout.count("old password") == len(old)
     assert cluster.dohle("client close --old-password").stdout == f"closed {len(old)} connections\n"
     assert closes(*old) and all(map(serves, others))
+
+
+def test_a_following_consumer_ends_when_its_password_is_rejected(cluster):
+    cluster.create_topic("followed", assignment=[[1]])
+    cluster.dohle("acl add User:alice read topic:followed")
+    cluster.dohle("produce followed", input="first\n")
+    command = cluster.command("consume followed --from beginning --follow", "alice")
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as consumer:
+        try:
+            assert consumer.stdout.readline() == "first\n"
+            cluster.dohle("client close --user alice")
+            cluster.dohle("produce followed", input="second\n")
+            assert consumer.stdout.readline() == "second\n", "it logs in again"
+            cluster.dohle("user set alice", input="another")
+            cluster.dohle("client close --old-password")
+            errors = consumer.communicate(timeout=120)[1]
+        finally:
+            consumer.kill()
+    print(errors)
+    assert consumer.returncode == 1 and any(line.startswith("dohle consume: ") and "rejected the SASL login" in line for line in errors.splitlines()), errors
+
+
+def test_closing_warns_if_the_user_matches_nothing(cluster):
+    link = cluster.login("alice")
+    done = cluster.dohle("client close --user alcie")
+    assert done.stdout == "closed 0 connections\n" and done.stderr.startswith('warning: no connection of user "alcie" matched')
+    assert not cluster.dohle("client close --user alice").stderr and closes(link)
+
+
+@pytest.mark.parametrize("command", ["list", "close"])
+@pytest.mark.parametrize("options", ["--user a --user b", "--address 127.0.0.1 --address 127.0.0.2"])
+def test_a_repeated_selector_is_refused(command, options):
+    assert "only once" in check_dohle("client", command, *options.split(), status=2).stderr
 
 
 def test_closing_a_user_ends_a_waiting_fetch_and_is_audited_once_per_broker(cluster):

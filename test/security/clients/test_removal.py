@@ -1,4 +1,5 @@
 """`dohle user delete --purge`, `dohle acl remove PRINCIPAL`, and the manual's page for users."""
+import os
 import subprocess
 
 import manual
@@ -51,6 +52,38 @@ def test_a_user_goes_with_all_that_names_it_after_a_preview(cluster):
     assert (done.stdout, done.stderr) == (asked.stdout.replace("would remove", "removed"), "")
     assert state(cluster) == others and closes(alice, with_token) and serves(bystander)
     assert "has no SCRAM credential, ACL or quota" in cluster.dohle("user delete alice --purge --yes", status=1).stderr
+
+
+def test_deleting_the_own_last_credential_warns_a_script(cluster):
+    def warns(options):
+        done = subprocess.run(cluster.command(f"user delete {options}", "admin"), input="", capture_output=True, text=True, timeout=120, check=True)
+        cluster.settle()
+        return "your own last SCRAM credential" in done.stderr
+
+    run(cluster, "user set admin", "user set alice")
+    assert not warns("alice") and not warns("admin -m SCRAM-SHA-512") and warns("admin -m SCRAM-SHA-256")
+    run(cluster, "user set admin")
+    assert not warns("admin -m SCRAM-SHA-256")
+    run(cluster, "user set admin")
+    assert warns("admin") and not state(cluster)[0]
+    run(cluster, "user set admin")
+    assert not cluster.dohle("user delete admin").stderr, "a login with PLAIN goes on working"
+
+
+@pytest.mark.parametrize(("option", "answer", "status"), [("", b"n\n", 1), ("", b"y\n", 0), ("--yes", b"n\n", 0)])
+def test_deleting_the_own_last_credential_asks_on_a_terminal(cluster, option, answer, status):
+    run(cluster, "user set admin", "user set alice")
+    before = state(cluster)[0]
+    keyboard, terminal = os.openpty()
+    try:
+        os.write(keyboard, answer)
+        command = cluster.command(f"user delete alice admin {option}", "admin")
+        assert subprocess.run(command, stdin=terminal, stdout=subprocess.DEVNULL, stderr=terminal, timeout=120, check=False).returncode == status
+    finally:
+        os.close(keyboard)
+        os.close(terminal)
+    cluster.settle()
+    assert state(cluster)[0] == (before if status else "")
 
 
 def test_without_purge_the_acls_remain(cluster):
@@ -122,6 +155,7 @@ def test_refusals_change_nothing(cluster):
     assert "everyone" in cluster.dohle("user delete * --purge --yes", status=1).stderr
     assert "your own user" in cluster.dohle("user delete carol --purge --yes", user="carol", status=1).stderr
     assert 'without "User:"' in cluster.dohle("user delete User:alice --purge --yes", status=1).stderr
+    assert "User:" not in cluster.dohle("user delete alcie --purge --yes", status=1).stderr
     denied = cluster.dohle("user delete alice --purge --yes", user="carol", status=1)
     assert "alter,alter-configs cluster" in denied.stderr and "removed" not in denied.stdout
     assert "stays a super user" in cluster.dohle("user delete node --purge --dry-run").stderr
