@@ -115,7 +115,7 @@ const struct cli_command command_topic_usage = {
     .arguments = "[TOPIC...] [-b HOST:PORT] [--json]",
     .about =
         "Without a name, shows all topics. The size is that of the leaders' log segments, with tiered storage apart; it needs "
-        "Describe on the cluster. The growth is that of all replicas, in the last hour at most. A group is listed if it has an assignment or a committed offset in "
+        "Describe on the cluster. The growth is that of all replicas, in the last hour at most. A broker reports none for up to 15 minutes after its start. A group is listed if it has an assignment or a committed offset in "
         "the topic. --json prints one line per topic, with the size of each partition.",
     .options = options,
     .words_max = CLI_WORDS_MAX,
