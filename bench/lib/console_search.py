@@ -16,9 +16,9 @@ from dohle import DOHLE, ROOT
 from registry_client import RegistryNode
 from workloads import replay
 
-sys.path.insert(0, str(ROOT / "test/cluster/console"))  # This folder has a fixture.py too.
-from fixture import Client  # type: ignore[attr-defined]  # noqa: E402
-from searching import slices  # type: ignore[import-not-found]  # noqa: E402
+sys.path.append(str(ROOT / "test/cluster"))  # Not the console's own folder, because this one has a fixture.py too.
+from console.fixture import Client  # type: ignore[import-not-found]  # noqa: E402
+from console.searching import slices  # type: ignore[import-not-found]  # noqa: E402
 
 SPEED_RATIO_MIN, FIRST_MATCH_MAX_S, P99_RATIO_MAX = 0.5, 1, 1.2
 PRODUCED_PER_S = 1000
