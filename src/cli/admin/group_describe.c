@@ -129,8 +129,7 @@ static void text_offsets(struct talk *talk, const struct group_description *d)
 {
     struct out *out = &talk->cli->out;
     if (d->offsets.count == 0) return;
-    out_text(out, "offsets: TOPIC-PARTITION, CURRENT-OFFSET, LOG-END-OFFSET, LAG, LAG-SECONDS, "
-                  "CONSUMER-ID\n");
+    out_text(out, "offsets: TOPIC-PARTITION, CURRENT-OFFSET, LOG-END-OFFSET, LAG, CONSUMER-ID\n");
     for (uint32_t i = 0; i < d->offsets.count; i++) {
         const struct offset_row *row = &d->offsets.items[i];
         out_text(out, "  ");
@@ -140,10 +139,6 @@ static void text_offsets(struct talk *talk, const struct group_description *d)
         put_offset(out, " ", row->committed);
         put_offset(out, "  ", row->end);
         put_offset(out, "  ", row->lag);
-        if (group_lacks_age(d, i))
-            out_text(out, "  unknown");
-        else
-            put_offset(out, "  ", rounded_seconds(d->ages_ms[i]));
         if (d->owners[i] != NULL) {
             out_text(out, "  ");
             out_escaped(out, d->owners[i]->id);

@@ -303,7 +303,7 @@ def test_groups():
         dohle("group", "reset-offsets", "g-read", way)
         assert json.loads(dohle("group", "describe", "g-read", "--json"))["offsets"][0]["committed"] == offset
     dohle("group", "reset-offsets", "g-read", "--to-time", "99999999999999")
-    assert "  4  4  0  0\n" in dohle("group", "describe", "g-read")
+    assert "  4  4  0\n" in dohle("group", "describe", "g-read")
     assert dohle("group", "delete", "g-read") == 'deleted group "g-read"\n'
     dohle("group", "describe", "g-read", code=1)
     assert 'consumer group "g-read" does not exist' in dohle.errors, dohle.errors

@@ -83,7 +83,6 @@ def test_a_record_without_a_timestamp(cluster):
     commit(cluster, "timeless", {"timeless": [0]})
     done = dohle(cluster, "group", "describe", "timeless")
     assert "total lag: 1\nlag in seconds: unknown\n" in done.stdout and "no timestamp" in done.stderr, done
-    assert " 0  1  1  unknown\n" in done.stdout, done
     listed = dohle(cluster, "group", "list", "--lag")
     assert " lag 1, seconds unknown\n" in listed.stdout and listed.stderr == done.stderr.replace("describe", "list"), listed
     [in_list] = (group for group in map(json.loads, dohle(cluster, "group", "list", "--lag", "--json").stdout.splitlines()) if group["group"] == "timeless")
