@@ -55,6 +55,8 @@ static enum dial_result handshake_step(struct dial *dial)
     enum dial_result result = dial_exchange_step(dial, &dial->login->exchange, &response);
     if (result != DIAL_OK) return result;
     if (response.error_code == KAFKA_NONE) return next_token(dial, VIEW(""));
+    /* A broker ends a connection that logs in again within a second, as when its token expires. */
+    if (dial->authenticate_ms > 0) return DIAL_CLOSED;
     if (response.error_code != KAFKA_UNSUPPORTED_SASL_MECHANISM) return DIAL_SASL_UNUSED;
     (void)snprintf(dial->reason, sizeof(dial->reason),
                    "does not offer the SASL mechanism %s; it offers", mechanism);

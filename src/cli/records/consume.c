@@ -1,6 +1,7 @@
 /* consume.c - `dohle consume`: its options, and what reading with and without a group share. */
 #include "cli/records/consume.h"
 #include "admin/tasks/config_input.h"
+#include "base/map.h"
 #include "cli/client/topic_pattern.h"
 #include "cli/timestamp.h"
 #include "sys/clock.h"
@@ -9,6 +10,7 @@
 #include <unistd.h>
 
 #define WARNING_INTERVAL_MS     60000
+#define NEW_PROBLEM_MS          10000
 #define TOPIC_POLL_MS           200
 #define WAIT_MAX_MS             (365 * 86400000LL)
 #define IDLE_LIMIT_MIN_MS       1500 /* librdkafka pauses for a second when its queue is full. */
@@ -82,8 +84,13 @@ void consume_idle(struct consume *consume, const char *problem)
     consume->idled_out =
         consume->idle_limit_ms > 0 &&
         clock_now_ms() - consume->active_ms >= MAX(consume->idle_limit_ms, IDLE_LIMIT_MIN_MS);
-    if (!consume->follow || clock_now_ms() < consume->warning_due_ms || *problem == '\0') return;
-    consume->warning_due_ms = clock_now_ms() + WARNING_INTERVAL_MS;
+    if (!consume->follow || *problem == '\0') return;
+    /* The first problem is often only a closed connection, and the next one has the cause. */
+    uint64_t hash = map_hash(0, view_of_string(problem));
+    int64_t interval_ms = hash == consume->warned_hash ? WARNING_INTERVAL_MS : NEW_PROBLEM_MS;
+    if (consume->warned_ms != 0 && clock_now_ms() < consume->warned_ms + interval_ms) return;
+    consume->warned_ms = clock_now_ms();
+    consume->warned_hash = hash;
     cli_warn(consume->client.cli, "%s; retrying", problem);
 }
 

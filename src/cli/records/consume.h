@@ -114,7 +114,8 @@ struct consume {
     int64_t deadline_ms; /* Of --wait, on clock_now_ms(); 0: none. */
     bool hinted_at_wait;
     int64_t active_ms;      /* When the last record or end of a partition was handled. */
-    int64_t warning_due_ms; /* The earliest time for another warning about connections. */
+    int64_t warned_ms; /* Of the last warning about connections, or 0. */
+    uint64_t warned_hash; /* Of its text. */
     int64_t idle_limit_ms;  /* --follow ends when nothing has arrived for so long. 0: never. */
     bool idled_out;
     bool never_commits;
