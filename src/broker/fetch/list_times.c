@@ -158,7 +158,7 @@ static int search(struct list_times *list, const struct replica_item *item)
     struct reached batch = {0};
     struct log_read read = {list->found.offset, log_high_watermark(replica->log), .min_one = true};
     if (read.offset >= read.offset_end) return LOG_OK;
-    int result = tier_read_records(replica, &read, &batch.range, &batch.remote);
+    int result = tier_read_for_lookup(replica, &read, &batch.range, &batch.remote);
     uint32_t size_bytes = batch.range.size_bytes;
     if (result == LOG_OK && size_bytes > 0) result = read_header(replica->log, &batch);
     if (result == LOG_OK) result = size_bytes > 0 ? examine(list, item, &batch) : LOG_NOT_FOUND;

@@ -387,10 +387,11 @@ int tier_read_copy(struct replica *replica, const struct log_read *in, struct ti
     return result;
 }
 
-int tier_read_records(struct replica *replica,
-                      const struct log_read *in,
-                      struct log_range *range,
-                      struct tier_range *remote)
+static int read_records(struct replica *replica,
+                        const struct log_read *in,
+                        struct log_range *range,
+                        struct tier_range *remote,
+                        uint32_t request_count)
 {
     struct node *node = replica->node;
     *remote = (struct tier_range){0};
@@ -424,9 +425,25 @@ int tier_read_records(struct replica *replica,
                                 .offset_first = batches.offset_first,
                                 .offset_next = read.offset,
                                 .batch_too_big = batches.batch_too_big};
-    tier_totals(node)->fetch_requests++;
+    tier_totals(node)->fetch_requests += request_count;
     (void)charge_quota(node, range->size_bytes);
     return LOG_OK;
+}
+
+int tier_read_records(struct replica *replica,
+                      const struct log_read *in,
+                      struct log_range *range,
+                      struct tier_range *remote)
+{
+    return read_records(replica, in, range, remote, 1);
+}
+
+int tier_read_for_lookup(struct replica *replica,
+                         const struct log_read *in,
+                         struct log_range *range,
+                         struct tier_range *remote)
+{
+    return read_records(replica, in, range, remote, 0);
 }
 
 /* ---- aborted transactions -------------------------------------------------------------------- */

@@ -59,6 +59,12 @@ MUST_USE int tier_read_records(struct replica *replica,
                                struct log_range *range,
                                struct tier_range *remote);
 
+/* The same for the node's own use. As in Kafka, the metric of requests counts only consumers. */
+MUST_USE int tier_read_for_lookup(struct replica *replica,
+                                  const struct log_read *in,
+                                  struct log_range *range,
+                                  struct tier_range *remote);
+
 /* Read the remote copy of local offsets, to heal them. LOG_OK: the caller owns `out->buf`, which
  * may be NULL. LOG_NOT_FOUND: no copy is known to have the same records; once the loss is accepted,
  * one that was never compared will do. LOG_LATER: call again soon. Other results are those of a

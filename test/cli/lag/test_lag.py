@@ -117,9 +117,10 @@ def test_a_tiered_topic_is_read_once(tmp_path):
             commit(cluster, group, {"cold": [offset]})
         ages = {"inside": 8000, "aborted": 6000}
         expect_ages(cluster, ages, [from_metrics])
-        reads = scrape(node)["remote_fetch_requests_total"]
+        read_bytes = scrape(node)["remote_fetch_bytes_total"]
         expect_ages(cluster, ages)
-        assert scrape(node)["remote_fetch_requests_total"] == reads > 0
+        assert scrape(node)["remote_fetch_bytes_total"] == read_bytes > 0
+        assert scrape(node)["remote_fetch_requests_total"] == 0, "no consumer has fetched"
 
 
 def test_across_a_failover():
