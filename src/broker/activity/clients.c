@@ -5,7 +5,6 @@
 #include "broker/private_operation.h"
 #include "broker/security/sasl_node.h"
 #include "broker/shard/spread.h"
-#include "core/join.h"
 #include "gen/describe_cluster_request.h"
 #include "gen/describe_cluster_response.h"
 #include "gen/tags/client_list.h"
@@ -191,17 +190,7 @@ void handle_client_close(struct shard *shard, struct request *request)
 
 void *clients_join_lists(struct spread *spread)
 {
-    struct request *request = spread_request(spread);
-    struct view parts[NET_SHARDS_MAX];
-    uint32_t count = request->shard->count;
-    struct describe_cluster_response *response = request_response(request);
-    if (response == NULL) return NULL;
-    for (uint32_t i = 0; i < count; i++) {
-        *response = *(const struct describe_cluster_response *)spread_response(spread, i);
-        if (!client_list_read(response->tags, &parts[i])) return response; /* An error. */
-    }
-    response->tags = client_list_encode(&request->arena, join_parts(&request->arena, parts, count));
-    return request->arena.failed ? NULL : response;
+    return spread_join_entries(spread, client_list_read, client_list_encode);
 }
 
 void *clients_join_counts(struct spread *spread)

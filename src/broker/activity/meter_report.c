@@ -6,7 +6,6 @@
 #include "broker/private_operation.h"
 #include "broker/security/auth.h"
 #include "broker/shard/spread.h"
-#include "core/join.h"
 #include "gen/describe_cluster_request.h"
 #include "gen/describe_cluster_response.h"
 #include "log/sweep.h"
@@ -141,16 +140,5 @@ void handle_activity(struct shard *shard, struct request *request)
 /* Any thread. */
 void *meter_report_join(struct spread *spread)
 {
-    struct request *request = spread_request(spread);
-    struct view parts[NET_SHARDS_MAX];
-    uint32_t count = request->shard->count;
-    struct describe_cluster_response *response = request_response(request);
-    if (response == NULL) return NULL;
-    for (uint32_t i = 0; i < count; i++) {
-        *response = *(const struct describe_cluster_response *)spread_response(spread, i);
-        if (!activity_entries_read(response->tags, &parts[i])) return response; /* An error. */
-    }
-    response->tags =
-        activity_entries_encode(&request->arena, join_parts(&request->arena, parts, count));
-    return request->arena.failed ? NULL : response;
+    return spread_join_entries(spread, activity_entries_read, activity_entries_encode);
 }

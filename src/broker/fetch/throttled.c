@@ -6,7 +6,6 @@
 #include "broker/private_operation.h"
 #include "broker/security/auth.h"
 #include "broker/shard/spread.h"
-#include "core/join.h"
 #include "gen/describe_cluster_response.h"
 #include "gen/tags/throttled_consumers.h"
 
@@ -98,16 +97,5 @@ void handle_throttled_consumers(struct shard *shard, struct request *request)
 /* Any thread. */
 void *throttled_join(struct spread *spread)
 {
-    struct request *request = spread_request(spread);
-    struct view parts[NET_SHARDS_MAX];
-    uint32_t count = request->shard->count;
-    struct describe_cluster_response *response = request_response(request);
-    if (response == NULL) return NULL;
-    for (uint32_t i = 0; i < count; i++) {
-        *response = *(const struct describe_cluster_response *)spread_response(spread, i);
-        if (!throttled_consumers_read(response->tags, &parts[i])) return response; /* An error. */
-    }
-    response->tags =
-        throttled_consumers_encode(&request->arena, join_parts(&request->arena, parts, count));
-    return request->arena.failed ? NULL : response;
+    return spread_join_entries(spread, throttled_consumers_read, throttled_consumers_encode);
 }

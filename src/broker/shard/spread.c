@@ -6,6 +6,8 @@
 #include "broker/shard/config_origin.h"
 #include "broker/shard/shards.h"
 #include "broker/shard/spread_inside.h"
+#include "core/join.h"
+#include "gen/describe_cluster_response.h"
 #include "net/connection/connection.h"
 
 static const struct api *api_of(const struct request *request)
@@ -209,4 +211,21 @@ uint32_t spread_handlers(const struct api *apis, uint32_t shard_count, struct ne
         count++;
     }
     return count;
+}
+
+void *spread_join_entries(struct spread *spread,
+                          bool (*read)(struct view tags, struct view *out),
+                          struct view (*encode)(struct arena *arena, struct view in))
+{
+    struct request *request = spread_request(spread);
+    struct view parts[NET_SHARDS_MAX];
+    uint32_t count = request->shard->count;
+    struct describe_cluster_response *response = request_response(request);
+    if (response == NULL) return NULL;
+    for (uint32_t i = 0; i < count; i++) {
+        *response = *(const struct describe_cluster_response *)spread_response(spread, i);
+        if (!read(response->tags, &parts[i])) return response; /* An error. */
+    }
+    response->tags = encode(&request->arena, join_parts(&request->arena, parts, count));
+    return request->arena.failed ? NULL : response;
 }

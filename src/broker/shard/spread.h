@@ -32,3 +32,6 @@ void *spread_join_moves(struct spread *spread);        /* AlterReplicaLogDirs */
 void *spread_join_dirs(struct spread *spread);         /* DescribeLogDirs */
 void *spread_join_markers(struct spread *spread);      /* WriteTxnMarkers */
 void *spread_join_transactions(struct spread *spread); /* ListTransactions */
+
+/* The same for a private field of DescribeCluster that is a list, with that field's functions. */
+void *spread_join_entries(struct spread *spread, bool (*read)(struct view tags, struct view *out), struct view (*encode)(struct arena *arena, struct view in));
