@@ -147,8 +147,7 @@ def exported_metrics() -> str:
 
 
 def problem_index() -> str:
-    rows = [[f"[`{row['name']}`](reference/problems.md#{row['name']})", prose(row["summary"])] for row in load(SCHEMA / "problems.json")["problems"]]
-    return table(["Name", "Meaning"], rows)
+    return ",\n".join(f"[`{row['name']}`](reference/problems.md#{row['name']})" for row in load(SCHEMA / "problems.json")["problems"])
 
 
 def problem_section(row: Entry) -> str:
@@ -156,7 +155,7 @@ def problem_section(row: Entry) -> str:
     parts = [f"## {row['name']}", *(textwrap.fill(text, 150, break_on_hyphens=False) for text in paragraphs),
              f"```text\n{row['command']}\n```"]
     if "page" in row:
-        parts.append(f"[The manual has the details]({os.path.relpath(row['page'], 'reference')}).")
+        parts.append(f"[Details]({os.path.relpath(row['page'], 'reference')})")
     return "\n\n".join(parts)
 
 
