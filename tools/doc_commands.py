@@ -14,7 +14,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 PAGE = "docs/reference/commands.md"
-COMMON_MIN = 20  # An option that this many commands describe in the same words is described only once.
+COMMON_MIN = 5  # An option that this many commands describe in the same words is described only once.
 Option = tuple[str, str]  # How it is written, and its description.
 INTRODUCTION = """\
 # Command reference
@@ -52,6 +52,19 @@ def option_table(options: list[Option]) -> str:
                      for row in [("Option", "Description"), ("---", "---"), *rows])
 
 
+def long_name(option: Option) -> str:
+    return str(re.findall(r"--\S+", unescaped(option[0]))[0])
+
+
+def common_options(body: str) -> list[Option]:
+    """Commands refer to these by name, so only one description of a name can be common."""
+    common: dict[str, Option] = {}
+    for option, count in Counter(options_of(body)).most_common():
+        if count >= COMMON_MIN:
+            common.setdefault(long_name(option), option)
+    return list(common.values())
+
+
 def paragraph(roff: str) -> str:
     if not roff.startswith(".nf\n"):
         return prose(roff)
@@ -66,14 +79,14 @@ def command_blocks(section: str, common: list[Option]) -> Iterator[str]:
         options = options_of(part)
         if own := [option for option in options if option not in common]:
             yield option_table(own)
-        if shared := [re.findall(r"--\S+", unescaped(option[0]))[0] for option in options if option in common]:
+        if shared := [long_name(option) for option in options if option in common]:
             yield "[Common options](#common-options): " + ", ".join(f"`{name}`" for name in shared) + "."
 
 
 def page_blocks(man_page: str) -> Iterator[str]:
     body = man_page.partition(".SH COMMANDS\n")[2].partition(".SH EXIT STATUS\n")[0]
     _, *parts = re.split(r'^\.SS "(.*)"\n', body, flags=re.MULTILINE)
-    common = [option for option, count in Counter(options_of(body)).items() if count >= COMMON_MIN]
+    common = common_options(body)
     yield from (INTRODUCTION, "## Common options", "Each command lists which of these options it takes.", option_table(common))
     for name, section in sorted(zip(parts[::2], parts[1::2], strict=True)):
         yield f"## {unescaped(name)}"
