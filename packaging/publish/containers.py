@@ -9,6 +9,8 @@ from channel import Failure, Item, Plan, Release, State, attempt, compare, is_ne
 # Testcontainers for Node.js and Python read a tag as a version of Confluent's image, and use KRaft from this major version on.
 CONFLUENT_MAJOR = 8
 MOVING_TAGS = ("latest", f"{CONFLUENT_MAJOR}.0", f"{CONFLUENT_MAJOR}.0.0")
+# How skopeo prints the errors MANIFEST_UNKNOWN and NAME_UNKNOWN. For an error with details, its later releases print only the message.
+UNKNOWN = "manifest unknown|name unknown|repository name not known to registry"
 
 
 class Registry:
@@ -25,8 +27,12 @@ class Registry:
                 env=self.env, text=password)
 
     def inspect(self, reference: str, *options: str) -> str | None:
+        """None if the tag or the package does not exist. A refusal is a failure, because it may hide a published one.
+
+        GitHub refuses an anonymous client a token for a package that does not exist, so a first release needs a login even for a dry run.
+        """
         done = attempt("skopeo", "inspect", f"--{self.verify}", *options, f"docker://{self.host}/{reference}", env=self.env)
-        return None if done.returncode != 0 and re.search("manifest unknown|name unknown", done.stderr) else output_of(done)
+        return None if done.returncode != 0 and re.search(UNKNOWN, done.stderr) else output_of(done)
 
 
 def plan_image(release: Release, host: str, work: Path) -> Plan:

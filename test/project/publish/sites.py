@@ -1,4 +1,4 @@
-"""Mocks of the sites that cannot run here: GitHub's releases, for the real gh, and the Central Portal."""
+"""Mocks of the sites that cannot run here: GitHub's releases and its container registry, for the real gh and skopeo, and the Central Portal."""
 import base64
 import email
 import hashlib
@@ -14,10 +14,13 @@ from urllib.parse import parse_qsl, urlsplit
 from small_release import REPOSITORY
 
 USER, PASSWORD = "owner", "password"
+LOGIN = base64.b64encode(f"{USER}:{PASSWORD}".encode()).decode()
 
 
 class Site:
-    """A subclass has `authorization`, and answer(method, path, query, headers, body), which returns the status and the content."""
+    """A subclass has answer(method, path, query, headers, body), which returns the status and the content."""
+    authorization = None  # If set, any other request is refused.
+    challenge = None  # Of a response with the status 401.
 
     def serve(self, kind, address):
         site = self
@@ -26,14 +29,19 @@ class Site:
             def handle_any(self):
                 url, body = urlsplit(self.path), self.rfile.read(int(self.headers.get("Content-Length", 0)))
                 status, content = 401, {"message": "Bad credentials"}
-                if self.headers["Authorization"] == site.authorization:
+                if site.authorization in (None, self.headers["Authorization"]):
                     status, content = site.answer(self.command, url.path, dict(parse_qsl(url.query)), self.headers, body)
                 kind, content = ("octet-stream", content) if isinstance(content, bytes) else ("json", json.dumps(content).encode())
                 self.send_response_only(status)
+                if status == 401 and site.challenge:
+                    self.send_header("WWW-Authenticate", site.challenge)
                 self.send_header("Content-Type", f"application/{kind}")
                 self.send_header("Content-Length", str(len(content)))
                 self.end_headers()
                 self.wfile.write(content)
+
+            def log_message(self, *unused):
+                """skopeo tries TLS first, which is logged as a bad request."""
 
             do_GET = do_POST = do_PATCH = do_DELETE = handle_any
 
@@ -104,8 +112,27 @@ class GitHub(Site):
         return 404, {}
 
 
+class ContainerRegistry(Site):
+    """Has no package. Without a valid login, it refuses a token. With one, it answers a request for a manifest with `error`."""
+
+    def __init__(self, status, error):
+        self.error = status, {"errors": [error]}
+        self.serve(socketserver.ThreadingTCPServer, ("127.0.0.1", 0))
+        self.host = f"127.0.0.1:{self.server.server_address[1]}"
+        self.challenge = f'Bearer realm="http://{self.host}/token",service="{self.host}"'
+
+    def answer(self, method, path, query, headers, body):
+        if path == "/token":
+            if headers["Authorization"] == f"Basic {LOGIN}":
+                return 200, {"token": "token"}
+            return 403, {"errors": [{"code": "DENIED", "message": "requested access to the resource is denied"}]}
+        if headers["Authorization"] != "Bearer token":
+            return 401, {"errors": [{"code": "UNAUTHORIZED", "message": "authentication required"}]}
+        return (200, {}) if path == "/v2/" else self.error
+
+
 class Central(Site):
-    authorization = f"Bearer {base64.b64encode(f'{USER}:{PASSWORD}'.encode()).decode()}"
+    authorization = f"Bearer {LOGIN}"
 
     def __init__(self):
         self.files, self.published, self.refusal = {}, set(), None
