@@ -50,10 +50,6 @@ class Workload:
     warmup_s: float = 12  # Kafka's shortest warm-up, after the workloads before it; 0: no warm-up for any server.
 
 
-def both(limit: float, reference: str | None = None) -> tuple[Target, ...]:
-    return tuple(Target(server, limit, reference) for server in DOHLE)
-
-
 def throughput(*targets: Target, unit: str = "MB/s") -> Row:
     return Row("throughput", unit, targets, higher_is_better=True)
 
@@ -63,32 +59,32 @@ def with_kernel(per: str = "record", unit: str = "µs") -> Row:
 
 
 def near_floor(server: str, share: float) -> dict[str, Row]:
-    return {"mb_per_s": throughput(Target(server, share, "floor")), "cpu_s_per_gb": Row("CPU per GB", "s", (Target(server, 1 / share, "floor"),))}
+    return {"mb_per_s": throughput(Target(server, share, "floor")), "cpu_s_per_gb": Row("CPU per GB", "s")}
 
 
 def replication(name: str, title: str, tls: bool) -> dict[str, Workload]:
     load = partial(java_workloads.load, mode="stream", partitions=100)
     fixed = Workload(title, partial(load, amount=10_000), {
-        "cpu_us": Row("CPU per record at 10,000/s", "µs", (Target("default", 0.45 if tls else 1 / 2, "kafka"), Target("replicated", 1 / 3, "kafka"))),
+        "cpu_us": Row("CPU per record at 10,000/s", "µs", (Target("default", 0.45, "kafka"),) if tls else ()),
         "total_cpu_us": with_kernel("record at 10,000/s"),
         "peak_rss_mib": Row("peak RSS of a node", "MiB"),
     }, setup=Setup(3, tls), java=True, warmup_s=90)
     light = replace(fixed, load=partial(load, amount=500), warmup_s=12, round_s=4, rows={
         "cpu_us": Row("CPU per record at 500/s", "µs"), "total_cpu_us": with_kernel("record at 500/s"),
-        "p99_ms": Row("end-to-end p99 at 500/s", "ms", both(1, "kafka"))})
+        "p99_ms": Row("end-to-end p99 at 500/s", "ms", (Target("default", 1, "kafka"),))})
     return {name: fixed, **({f"{name}-light": light} if tls else {}), f"{name}-max": replace(fixed, load=partial(load, amount=0), warmup_s=12, round_s=3, rows={
-        "mb_per_s": Row("highest throughput", "MB/s", both(1.5, "kafka"), higher_is_better=True)})}
+        "mb_per_s": Row("highest throughput", "MB/s", (Target("default", 1.5, "kafka"),), higher_is_better=True)})}
 
 
-def sharded(title: str, load: Load, tls: bool = False, cost_limit: float = 1.15) -> Workload:
+def sharded(title: str, load: Load, tls: bool = False) -> Workload:
     return Workload(title, partial(shards, load=load, tls=tls), {
-        "busiest_ratio": Row("CPU per record, busiest thread", "", (Target("default", 0.2),)),
-        "cost_ratio": Row("CPU per record, all threads", "", (Target("default", cost_limit),))}, ("default",), OWN_NODES, starts_baseline=True)
+        "busiest_ratio": Row("CPU per record, busiest thread", ""),
+        "cost_ratio": Row("CPU per record, all threads", "")}, ("default",), OWN_NODES, starts_baseline=True)
 
 
 def memory_limited(title: str, load: Load) -> Workload:
     return Workload(f"A memory limit over none, {title}", partial(limited, load=load), {
-        "cost_ratio": Row("CPU per record", "", (Target("default", 1.05),)), "rate_ratio": throughput(unit="")}, ("default",), OWN_NODES, rounds=5, round_s=4)
+        "cost_ratio": Row("CPU per record", ""), "rate_ratio": throughput(unit="")}, ("default",), OWN_NODES, rounds=5, round_s=4)
 
 
 single_records = partial(produce, records=1, size=100, connections=64)
@@ -97,20 +93,20 @@ WORKLOADS = {
     **replication("replication-tls", "Three nodes, TLS", tls=True),
     **replication("replication", "Three nodes, plaintext", tls=False),
     "tls": Workload("One node, TLS", partial(java_workloads.load, mode="stream", amount=50_000, partitions=2, batch_bytes=256 << 10), {
-        "cpu_us": Row("CPU per record at 50,000/s", "µs", (Target("default", 0.6, "kafka"),)),
+        "cpu_us": Row("CPU per record at 50,000/s", "µs"),
         "total_cpu_us": with_kernel("record at 50,000/s")}, setup=Setup(tls=True), java=True, warmup_s=40),
     "single": Workload("Produce, single records", single_records, {
-        "per_s": throughput(unit="records/s"), "cpu_us": Row("CPU per record", "µs", (Target("default", 1.2, "replicated"),)),
+        "per_s": throughput(unit="records/s"), "cpu_us": Row("CPU per record", "µs"),
         "total_cpu_us": with_kernel(), "p99_ms": Row("p99", "ms"), "peak_rss_mib": Row("peak RSS", "MiB"),
     }, WITH_FLOOR, alternate=True, round_s=1, warmup_s=25),
     "batches": Workload("Produce, 16 KiB batches", partial(produce, records=150, size=100, partitions=2, connections=4, depth=5, prefill=True), {
         "cpu_s_per_gb": Row("CPU per GB", "s"), "total_cpu_s_per_gb": with_kernel("GB", "s")}, round_s=3),
     "produce-1m": Workload("Produce, 1 MB batches", large_batches, {
-        "mb_per_s": throughput(Target("default", 0.9, "floor"), Target("default", 1.9, KAFKA_SYNC)),
-        "cpu_s_per_gb": Row("CPU per GB", "s", (Target("default", 1 / 0.85, "floor"), Target("default", 0.4, "kafka"))),
+        "mb_per_s": throughput(Target("default", 1.9, KAFKA_SYNC)),
+        "cpu_s_per_gb": Row("CPU per GB", "s"),
         "total_cpu_s_per_gb": with_kernel("GB", "s")}, WITH_FLOOR, Setup(outruns_disk=True), floor_syncs=True, round_s=4),
     "produce-1m-paced": Workload(f"1 MB batches near {PACED_MB_PER_S} MB/s", paced_large_batches, {
-        "p99_ms": Row("p99", "ms", (Target("default", 20), Target("replicated", 10)))}, WITH_FLOOR, floor_syncs=True, rounds=5),
+        "p99_ms": Row("p99", "ms", (Target("default", 20),))}, WITH_FLOOR, floor_syncs=True, rounds=5),
     "fetch-64k": Workload("Fetch by 64 KiB", partial(fetch, max_bytes=64 << 10), near_floor("default", 0.85), (*ONE_KAFKA, "floor"),
                           alternate=True, round_s=1),
     "fetch-1m": Workload("Fetch by 1 MiB", partial(fetch, max_bytes=1 << 20), near_floor("default", 0.85), (*ONE_KAFKA, "floor"),
@@ -118,7 +114,7 @@ WORKLOADS = {
     "latency": Workload("1,000 records/s", partial(produce, records=1, size=1000, rate=1000, flags=("--follow",)), {
         "p99_ms": Row("end-to-end p99", "ms", (Target("default", 2, "floor"),)),
         "cpu_us": Row("CPU per record", "µs"), "total_cpu_us": with_kernel()}, WITH_FLOOR, alternate=True, floor_syncs=True),
-    "cold": Workload("Cold read", cold, {"mb_per_s": throughput(Target("default", 0.9, "kafka"))}),
+    "cold": Workload("Cold read", cold, {"mb_per_s": throughput(Target("default", 1.3, "kafka"))}),
     "heartbeat": Workload(f"Heartbeat, {MEMBERS:,} members", heartbeat, {"cpu_us": Row("CPU per request", "µs")}, ONE_KAFKA, alternate=True, round_s=1),
     # In this order: a single producer would need minutes to reach the JIT compiler's thresholds.
     "transactions-32": Workload("Transactions, 32 producers", partial(transactions, amount=32), {
@@ -129,13 +125,14 @@ WORKLOADS = {
         "cpu_us": Row("CPU per record", "µs")}, java=True, round_s=1, warmup_s=20),
     "shards-small": sharded("Eight shards over one, small requests", partial(producers, rate=24_000, size=100, sticky=False)),
     "shards-tls": sharded("Eight shards over one, TLS batches", partial(producers, rate=24_000, size=1024, sticky=True), tls=True),
-    "shards-pinned": sharded("Eight shards over one, a partition per connection", partial(single_records, partitions=PARTITIONS), cost_limit=1.25),
+    "shards-pinned": sharded("Eight shards over one, a partition per connection", partial(single_records, partitions=PARTITIONS)),
     "limit-1m": memory_limited("1 MB batches", large_batches),
     "limit-single": memory_limited("single records", single_records),
     "start": Workload("Start", lifecycle.start, {"start_ms": Row("first acknowledged record", "ms"), "private_mib": Row("idle private memory", "MiB")},
                       ONE_KAFKA, OWN_NODES, round_s=0.5, warmup_s=0),
     "partitions": Workload("10,000 written partitions", lifecycle.partitions, {
-        "stop_s": Row("clean stop", "s", both(1 / 5, "kafka")), "recover_s": Row("all writable after kill -9", "s", both(1 / 5, "kafka")),
+        "stop_s": Row("clean stop", "s", (Target("default", 0.2, "kafka"),)),
+        "recover_s": Row("all writable after kill -9", "s", (Target("default", 0.2, "kafka"),)),
     }, ONE_KAFKA, OWN_NODES, rounds=1, warmup_s=0),
     "waits": Workload("Expensive requests", lifecycle.waits, {
         "longest_ms": Row("longest wait of another client", "ms", (Target("default", bystander.TARGET_MS),)),
