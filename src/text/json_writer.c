@@ -2,29 +2,12 @@
 #include "text/json_writer.h"
 
 #include <math.h>
-#include <stdio.h>
+
+#include "text/out_integer.h"
 
 static bool in_array(const struct json_writer *writer)
 {
     return writer->depth > 0 && (writer->arrays >> (writer->depth - 1) & 1) != 0;
-}
-
-/* Most values are integers, and printf costs several times as much. */
-static void put_unsigned(struct out *out, uint64_t value)
-{
-    char text[20];
-    size_t at = sizeof(text);
-    do {
-        text[--at] = (char)('0' + value % 10);
-        value /= 10;
-    } while (value > 0);
-    out_bytes(out, text + at, sizeof(text) - at);
-}
-
-static void put_signed(struct out *out, int64_t value)
-{
-    if (value < 0) out_char(out, '-');
-    put_unsigned(out, value < 0 ? 0 - (uint64_t)value : (uint64_t)value);
 }
 
 static void put_integers(struct out *out, const int32_t *integers, int32_t count)
@@ -32,7 +15,7 @@ static void put_integers(struct out *out, const int32_t *integers, int32_t count
     out_char(out, '[');
     for (int32_t i = 0; i < count; i++) {
         if (i > 0) out_char(out, ',');
-        put_signed(out, integers[i]);
+        out_signed(out, integers[i]);
     }
     out_char(out, ']');
 }
@@ -106,8 +89,8 @@ static void put_value(struct json_writer *writer, const struct json_item *item)
     case JSON_ITEM_NULL: out_text(out, "null"); break;
     case JSON_ITEM_BOOL: out_text(out, item->flag ? "true" : "false"); break;
     case JSON_ITEM_INT:
-    case JSON_ITEM_INT_OR_NULL: put_signed(out, item->integer); break;
-    case JSON_ITEM_UINT: put_unsigned(out, item->natural); break;
+    case JSON_ITEM_INT_OR_NULL: out_signed(out, item->integer); break;
+    case JSON_ITEM_UINT: out_unsigned(out, item->natural); break;
     case JSON_ITEM_INTS: put_integers(out, item->integers, item->count); break;
     case JSON_ITEM_DOUBLE: out_double(out, item->real); break;
     case JSON_ITEM_FIXED: put_fixed(out, item->real, item->count); break;
@@ -150,7 +133,10 @@ void json_writer_bytes(struct json_writer *writer, const char *key, struct view 
         JSON_PUT(writer, JSON_NULLABLE(key, bytes));
         return;
     }
-    (void)snprintf(encoded_key, sizeof(encoded_key), "%sBase64", key);
+    size_t size = strlen(key);
+    assert(size + sizeof("Base64") <= sizeof(encoded_key));
+    memcpy(encoded_key, key, size);
+    memcpy(encoded_key + size, "Base64", sizeof("Base64"));
     JSON_PUT(writer, JSON_BASE64(encoded_key, bytes));
 }
 

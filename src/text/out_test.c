@@ -1,13 +1,14 @@
 /* out_test.c - bytes as text, columns, caps. */
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include <cmocka.h>
 
 #include "sys/memory.h"
 #include "text/nearest.h"
-#include "text/out.h"
+#include "text/out_integer.h"
 #include "text/table.h"
 
 static struct mem mem;
@@ -66,6 +67,73 @@ static void test_quoted(void **state)
     out_quoted(&out, VIEW("\xc0\x80|\xed\xa0\x80|\xf5|\xe2\x82"));
     expect("\"\xef\xbf\xbd\xef\xbf\xbd|\xef\xbf\xbd\xef\xbf\xbd\xef\xbf\xbd|\xef\xbf\xbd|"
            "\xef\xbf\xbd\xef\xbf\xbd\"");
+}
+
+static const struct {
+    const char *text, *quoted, *cell;
+} pieces[] = {
+    {"a",                "a",                "a"               },
+    {" ",                " ",                " "               },
+    {"~",                "~",                "~"               },
+    {"!#[]",             "!#[]",             "!#[]"            },
+    {"\"",               "\\\"",             "\""              },
+    {"\\",               "\\\\",             "\\"              },
+    {"\n\r\t",           "\\n\\r\\t",        "\\n\\r\\t"       },
+    {"\x1f",             "\\u001f",          "\\u001f"         },
+    {"\x7f",             "\\u007f",          "\\u007f"         },
+    {"\xc2\x9f",         "\\u009f",          "\\u009f"         },
+    {"\xc2\xa0",         "\xc2\xa0",         "\xc2\xa0"        },
+    {"\xc3\xa9",         "\xc3\xa9",         "\xc3\xa9"        },
+    {"\xe2\x80\xa8",     "\\u2028",          "\\u2028"         },
+    {"\xe2\x82\xac",     "\xe2\x82\xac",     "\xe2\x82\xac"    },
+    {"\xf0\x9f\x98\x80", "\xf0\x9f\x98\x80", "\xf0\x9f\x98\x80"},
+    {"\xff",             "\xef\xbf\xbd",     "\\xff"           },
+    {"\x80",             "\xef\xbf\xbd",     "\\x80"           },
+};
+
+static void check_piece(size_t index, int before, int after, size_t filled_bytes)
+{
+    static const char plain[] = "0123456789abcdefghij";
+    char text[64], expected[400];
+    (void)snprintf(text, sizeof(text), "%.*s%s%.*s", before, plain, pieces[index].text, after,
+                   plain);
+    (void)snprintf(expected, sizeof(expected), "%*s\"%.*s%s%.*s\"%.*s%s%.*s", (int)filled_bytes, "",
+                   before, plain, pieces[index].quoted, after, plain, before, plain,
+                   pieces[index].cell, after, plain);
+    out_free(&out);
+    out_repeat(&out, ' ', filled_bytes);
+    out_quoted(&out, view_of_string(text));
+    out_escaped(&out, view_of_string(text));
+    expect(expected);
+    assert_int_equal(out_is_utf8(view_of_string(text)), strncmp(pieces[index].cell, "\\x", 2) != 0);
+}
+
+/* Text is read in words, and written in parts while the buffer, which begins with 256 bytes, is
+ * nearly full. */
+static void escapes_do_not_depend_on_their_position(void **state)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(pieces); i++)
+        for (int before = 0; before < 20; before++)
+            for (int after = 0; after < 20; after++) {
+                check_piece(i, before, after, 0);
+                check_piece(i, before, after, 236 + (size_t)(before + 7 * after) % 21);
+            }
+}
+
+static void integers_are_those_of_printf(void **state)
+{
+    char expected[48];
+    for (uint64_t power = 1, i = 0; i < 20; i++, power *= 10)
+        for (uint64_t value = power - 1; value <= power + 1; value++) {
+            (void)snprintf(expected, sizeof(expected), "%llu%lld", (unsigned long long)value,
+                           (long long)(0 - value));
+            out_unsigned(&out, value);
+            out_signed(&out, (int64_t)(0 - value));
+            expect(expected);
+        }
+    out_unsigned(&out, UINT64_MAX);
+    out_signed(&out, INT64_MIN);
+    expect("18446744073709551615-9223372036854775808");
 }
 
 static void test_columns_count_characters(void **state)
@@ -133,6 +201,8 @@ int main(void)
         cmocka_unit_test(test_base64),
         cmocka_unit_test(test_uuid),
         cmocka_unit_test(test_quoted),
+        cmocka_unit_test(escapes_do_not_depend_on_their_position),
+        cmocka_unit_test(integers_are_those_of_printf),
         cmocka_unit_test(test_columns_count_characters),
         cmocka_unit_test(table_cells_are_aligned_escaped_and_never_cut),
         cmocka_unit_test(test_wrapped),

@@ -4,6 +4,7 @@
 
 #include "cli/records/consume.h"
 #include "cli/records/decoded_hash.h"
+#include "text/out_integer.h"
 
 /* ---- all of it ------------------------------------------------------------------------------- */
 
@@ -155,7 +156,7 @@ static void put_headers(struct out *out, const struct record *record)
 
 static void put_size(struct out *out, struct view bytes)
 {
-    out_format(out, "%lld", bytes.null ? -1 : (long long)bytes.size);
+    out_signed(out, bytes.null ? -1 : (int64_t)bytes.size);
 }
 
 static void put_part(struct consume_printer *printer,
@@ -165,9 +166,9 @@ static void put_part(struct consume_printer *printer,
     struct out *out = &printer->client->cli->out;
     switch (part) {
     case 't': out_view(out, record->topic); break;
-    case 'p': out_format(out, "%d", record->partition); break;
-    case 'o': out_format(out, "%" PRId64, record->data->offset); break;
-    case 'T': out_format(out, "%" PRId64, record->data->timestamp_ms); break;
+    case 'p': out_signed(out, record->partition); break;
+    case 'o': out_signed(out, record->data->offset); break;
+    case 'T': out_signed(out, record->data->timestamp_ms); break;
     case 'k': put_field(printer, &printer->key); break;
     case 's': /* As in kcat. */
     case 'v': put_field(printer, &printer->value); break;

@@ -19,7 +19,7 @@ struct parser {
     bool relaxed;
 };
 
-static void skip_space(struct parser *p)
+static void skip_space_and_comments(struct parser *p)
 {
     for (char **at = &p->scan.at;;) {
         *at += strspn(*at, " \t\r\n");
@@ -33,10 +33,17 @@ static void skip_space(struct parser *p)
     }
 }
 
-static bool take(struct parser *p, char c)
+static inline void skip_space(struct parser *p)
+{
+    if ((uint8_t)*p->scan.at <= ' ' || *p->scan.at == '/') skip_space_and_comments(p);
+}
+
+static inline bool take(struct parser *p, char c)
 {
     skip_space(p);
-    return json_scan_take(&p->scan, c);
+    bool found = *p->scan.at == c; /* A NUL follows the text. */
+    p->scan.at += found;
+    return found;
 }
 
 static bool is_quote(const struct parser *p)
@@ -47,7 +54,12 @@ static bool is_quote(const struct parser *p)
 static bool parse_string(struct parser *p, struct json_node *node)
 {
     char quote = *p->scan.at++, *text = p->scan.at;
-    *node = (struct json_node){.text = text, .kind = JSON_TREE_STRING};
+    char *plain_end = text; /* The bytes before the first escape stay where they are. */
+    while ((uint8_t)*plain_end >= 0x20 && *plain_end != quote && *plain_end != '\\')
+        plain_end++;
+    p->scan.at = plain_end;
+    *node = (struct json_node){
+        .text = text, .size = (uint32_t)(plain_end - text), .kind = JSON_TREE_STRING};
     while (p->scan.at < p->scan.end && *p->scan.at != quote) {
         uint8_t bytes[4] = {(uint8_t)*p->scan.at};
         uint32_t size = 1, code;
@@ -92,14 +104,22 @@ static bool parse_word(struct parser *p, struct json_node *node)
     return json_scan_fail(&p->scan, "invalid JSON value");
 }
 
+static bool is_digit(char c)
+{
+    return c >= '0' && c <= '9';
+}
+
 static bool parse_scalar(struct parser *p, struct json_node *node)
 {
     struct json_number number;
     const char *text = p->scan.at, *digits = text + (*text == '-');
     if (is_quote(p)) return parse_string(p, node);
-    size_t whole = strspn(digits, "0123456789"), size = strspn(text, "0123456789+-.eE");
-    if (whole == 0) return parse_word(p, node);
-    bool strict = digits[whole] != '.' || strspn(digits + whole + 1, "0123456789") > 0;
+    if (!is_digit(*digits)) return parse_word(p, node);
+    size_t whole = 1;
+    while (is_digit(digits[whole]))
+        whole++;
+    size_t size = (size_t)(digits - text) + whole + strspn(digits + whole, "0123456789+-.eE");
+    bool strict = digits[whole] != '.' || is_digit(digits[whole + 1]);
     if (!json_number_parse(text, size, &number) || (!strict && !p->relaxed))
         return json_scan_fail(&p->scan, "invalid JSON value");
     if (*digits == '0' && whole > 1 && !p->relaxed)
