@@ -167,8 +167,8 @@ FOLDERS  = base wire core record text sys regex io log tier security net client 
 below    = $(sort $(shell find $(1) -name '$(2)'))
 SCHEMAS  = $(wildcard schema/messages/*.json)
 SOURCES := $(filter-out %_test.c $(NOT_LINKED) $(OTHER_PLATFORMS),$(call below,$(FOLDERS:%=src/%),*.c))
-# The C++: a shim around RE2. That around libprotobuf is a shared object of its own.
-SHIMS   := $(filter-out src/serde/%,$(call below,src,*.cc))
+# The C++: shims around RE2 and std::to_chars. That around libprotobuf is a shared object of its own.
+SHIMS   := $(filter-out src/serde/protobuf_%,$(call below,src,*.cc))
 CLI     := $(filter-out %_test.c,$(call below,src/cli,*.c))
 SIM     := $(filter-out %_test.c sim/seeds.c,$(call below,sim,*.c))
 TESTS   := $(call below,src sim,*_test.c)
@@ -246,7 +246,7 @@ $(addprefix $(B)/src/,console/web/web_file.o serde/protobuf_shared.o text/page_a
 
 # It throws exceptions, so it has its own flags. Like libprotobuf it is not instrumented, except for libFuzzer.
 # Its files are compiled as one, because libprotobuf's headers take most of the time.
-ADAPTER_SOURCES := $(wildcard src/serde/*.cc)
+ADAPTER_SOURCES := $(wildcard src/serde/protobuf_*.cc)
 ADAPTER := $(B)/src/serde/protobuf_adapter.pic
 $(ADAPTER): $(ADAPTER_SOURCES) $(wildcard src/serde/protobuf_*.h) src/schemas/proto_flat.h src/text/json_tree/json_tree.h src/text/json_tree/json_number.h
 	@mkdir -p $(@D)

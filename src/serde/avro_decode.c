@@ -3,10 +3,10 @@
  * Every value adds to the output, or to the count of those that are only checked. So the limit on
  * the output also bounds the work. */
 #include <math.h>
-#include <stdlib.h>
 
-#include "base/utf8.h"
 #include "serde/avro_type.h"
+#include "serde/real_text.h"
+#include "text/out_integer.h"
 
 struct decoder {
     const struct serde_job *job;
@@ -48,17 +48,14 @@ static void put_quoted(struct decoder *d, struct view text)
 
 static void write_real(struct out *out, double value, bool single)
 {
-    char text[40];
+    char text[REAL_TEXT_BYTES];
     if (!isfinite(value)) {
         out_double(out, value);
         return;
     }
-    for (int digits = single ? 6 : 15; digits <= 17; digits++) {
-        (void)snprintf(text, sizeof(text), "%.*g", digits, value);
-        if ((single ? strtof(text, NULL) : strtod(text, NULL)) == value) break;
-    }
-    out_text(out, text);
-    if (strpbrk(text, ".e") == NULL) out_text(out, ".0");
+    size_t size = real_text(text, value, single, REAL_FEWEST_DIGITS);
+    out_bytes(out, text, size);
+    if (memchr(text, '.', size) == NULL && memchr(text, 'e', size) == NULL) out_text(out, ".0");
 }
 
 static void decode_real(struct decoder *d, bool single)
@@ -86,7 +83,7 @@ static bool decode_integer(struct decoder *d,
     if (time != NULL && logical_format_time(time, number, text))
         put_quoted(d, view_of_string(text));
     else if (!d->skips)
-        out_format(d->out, "%lld", (long long)number);
+        out_signed(d->out, number);
     return node->kind == AVRO_LONG || number == (int32_t)number ||
            fail(d, path, "an int is out of range");
 }
@@ -128,7 +125,7 @@ static bool decode_string(struct decoder *d, const struct json_path *path)
 {
     struct view text = take(d, reader_varlong(&d->in));
     put_quoted(d, text);
-    return utf8_is_valid(text) || fail(d, path, "a string is not UTF-8");
+    return out_is_utf8(text) || fail(d, path, "a string is not UTF-8");
 }
 
 static bool decode_record(struct decoder *d,
@@ -240,7 +237,7 @@ static bool decode(struct decoder *d, const struct avro_node *node, const struct
 bool serde_avro_decode(const struct serde_job *job)
 {
     struct decoder d = {.job = job, .in = reader_of(job->input), .out = job->output};
-    (void)snprintf(job->name, SERDE_TEXT_BYTES, "%s", avro_name(job->schema->avro));
+    serde_set_text(job->name, avro_name(job->schema->avro));
     return decode(&d, job->schema->avro, NULL) &&
            (reader_left(&d.in) == 0 ||
             serde_fail(job->error, "%zu bytes follow the value", reader_left(&d.in)));

@@ -139,8 +139,10 @@ struct serde_schema *serde_schema_of(struct serde *serde,
                                      struct serde_error *error)
 {
     char subject[SUBJECT_BYTES];
-    (void)snprintf(subject, sizeof(subject), "%.*s-%s", (int)MIN(record->topic.size, 255u),
-                   (const char *)record->topic.data, record->is_key ? "key" : "value");
+    const char *suffix = record->is_key ? "-key" : "-value";
+    uint32_t size = MIN(record->topic.size, 255u);
+    if (size > 0) memcpy(subject, record->topic.data, size);
+    memcpy(subject + size, suffix, strlen(suffix) + 1);
     return serde_schema_by_id(serde, id, subject, error);
 }
 

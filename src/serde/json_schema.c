@@ -31,7 +31,7 @@ static void free_schema(struct serde_schema *schema)
 static bool decode(const struct serde_job *job)
 {
     const char *title = json_tree_text(root_of(job->schema), "title");
-    (void)snprintf(job->name, SERDE_TEXT_BYTES, "%s", title != NULL ? title : "");
+    serde_set_text(job->name, title != NULL ? title : "");
     return json_text_compact(job->input, job->output, job->error);
 }
 

@@ -6,10 +6,12 @@
 #include "schemas/proto_builtin.h"
 #include "serde/logical.h"
 #include "serde/protobuf_adapter.h"
+#include "serde/real_text.h"
 #include "serde/schema.h"
 
 _Static_assert(PROTOBUF_ERROR_BYTES == SERDE_TEXT_BYTES, "the adapter writes into serde_error");
 _Static_assert(PROTOBUF_DECIMAL_BYTES == LOGICAL_TEXT_BYTES, "the adapter has the buffer");
+_Static_assert(PROTOBUF_REAL_BYTES == REAL_TEXT_BYTES, "the adapter has the buffer");
 
 static bool load(struct serde *serde, struct serde_error *error)
 {
@@ -154,6 +156,11 @@ const char *protobuf_read_indexes(const struct serde_schema *schema,
     return NULL;
 }
 
+static size_t format_real(char *out, double value, bool single)
+{
+    return real_text(out, value, single, REAL_ALL_DIGITS);
+}
+
 enum fit { FIT_NONE, FIT_WITH_WARNING, FIT_EXACT };
 
 static void discard(void *context, struct protobuf_text text)
@@ -163,7 +170,8 @@ static void discard(void *context, struct protobuf_text text)
 static enum fit fit_of(const struct serde_job *job, const struct protobuf_message *message)
 {
     char warning[PROTOBUF_ERROR_BYTES] = "";
-    struct protobuf_output output = {discard, NULL, job->output_max_bytes, .error = warning};
+    struct protobuf_output output = {discard, NULL, job->output_max_bytes, .error = warning,
+                                     .format_real = format_real};
     if (!job->schema->protobuf->decode(job->schema->parsed, message, text_of(job->input), &output))
         return FIT_NONE;
     return warning[0] == '\0' ? FIT_EXACT : FIT_WITH_WARNING;
@@ -253,15 +261,15 @@ static bool decode(const struct serde_job *job)
     const struct serde_schema *schema = job->schema;
     const struct protobuf_message *message = find_message(schema, job->message, job->error);
     if (message == NULL) return false;
-    (void)snprintf(job->name, SERDE_TEXT_BYTES, "%s",
-                   schema->protobuf->name(schema->parsed, message));
+    serde_set_text(job->name, schema->protobuf->name(schema->parsed, message));
     struct protobuf_output output = {append_json,
                                      job->output,
                                      job->output_max_bytes,
                                      job->error->text,
                                      job->readable ? format_decimal : NULL,
                                      job->path.size > 0 ? needs_field : NULL,
-                                     job};
+                                     job,
+                                     format_real};
     return schema->protobuf->decode(schema->parsed, message, text_of(job->input), &output);
 }
 

@@ -1,15 +1,20 @@
 // protobuf_adapter.cc - libprotobuf behind a C interface.
 #include <algorithm>
-#include <cstdio>
+#include <string_view>
 
 #include "serde/protobuf_internal.h"
 
 namespace
 {
 
+void set_text(char *error, std::string_view text)
+{
+    error[text.copy(error, PROTOBUF_ERROR_BYTES - 1)] = '\0';
+}
+
 bool report(char *error, const std::exception &exception)
 {
-    (void)snprintf(error, PROTOBUF_ERROR_BYTES, "%s", exception.what());
+    set_text(error, exception.what());
     return false;
 }
 
@@ -91,7 +96,12 @@ const pb::Descriptor *to_type(const protobuf_message *message)
 
 const protobuf_message *by_name(const protobuf_file *file, const char *name)
 {
-    const pb::Descriptor *type = file->find(file->names[0] + "." + name);
+    std::string in_package = file->names[0] + "." + name;
+    // Each record asks for a full name, and a search of the library's own types is slow.
+    auto found = file->by_name.find(in_package);
+    if (found == file->by_name.end()) found = file->by_name.find(name);
+    if (found != file->by_name.end()) return to_handle(found->second);
+    const pb::Descriptor *type = file->find(in_package);
     return to_handle(type != nullptr ? type : file->find(name));
 }
 
@@ -124,7 +134,7 @@ bool decode(protobuf_file *file,
 {
     try {
         std::string warning = protobuf_decode(*file, to_type(type), bytes, *output);
-        (void)snprintf(output->error, PROTOBUF_ERROR_BYTES, "%s", warning.c_str());
+        set_text(output->error, warning);
         return true;
     } catch (const std::exception &exception) {
         return report(output->error, exception);
@@ -138,7 +148,7 @@ bool encode(protobuf_file *file,
 {
     try {
         std::string warning = protobuf_encode(*file, to_type(type), json, *output);
-        (void)snprintf(output->error, PROTOBUF_ERROR_BYTES, "%s", warning.c_str());
+        set_text(output->error, warning);
         return true;
     } catch (const std::exception &exception) {
         return report(output->error, exception);

@@ -10,6 +10,7 @@
 #define PROTOBUF_ERROR_BYTES   512
 #define PROTOBUF_DEPTH_MAX     32 /* Of declarations. */
 #define PROTOBUF_DECIMAL_BYTES 640
+#define PROTOBUF_REAL_BYTES    32
 
 struct json_node;
 struct protobuf_file;
@@ -30,6 +31,8 @@ struct protobuf_output {
     /* Not NULL: of the outermost message, only the fields for which it is true are decoded. */
     bool (*needs_field)(const void *job, struct protobuf_text name);
     const void *job;
+    /* For decoding: writes a finite value, and returns its size. `out` has PROTOBUF_REAL_BYTES. */
+    size_t (*format_real)(char *out, double value, bool single);
 };
 
 /* The position of a message: its index in the file, then that in each enclosing message. */

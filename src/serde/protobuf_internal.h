@@ -17,7 +17,7 @@ struct protobuf_file {
     pb::DescriptorPool pool{pb::DescriptorPool::generated_pool()};
     pb::DynamicMessageFactory factory;
     std::vector<std::string> names, json_names; // Of the symbols of struct proto_flat.
-    std::map<std::string, const pb::Descriptor *> by_name;
+    std::map<std::string, const pb::Descriptor *, std::less<>> by_name;
     std::map<std::vector<int32_t>, const pb::Descriptor *> by_indexes;
     std::map<const pb::Descriptor *, std::vector<int32_t>> indexes;
     bool may_have_groups = false; // A message or an extension is not proto3.
@@ -29,7 +29,11 @@ struct protobuf_file {
                                       compat::text name,
                                       compat::text otherwise)
     {
-        return name[0] <= '9' ? table.at(std::stoul(std::string(name))) : compat::intern(otherwise);
+        if (name[0] > '9') return compat::intern(otherwise);
+        size_t index = 0;
+        for (size_t i = 0; i < name.size() && name[i] >= '0' && name[i] <= '9'; i++)
+            index = index * 10 + static_cast<size_t>(name[i] - '0');
+        return table.at(index);
     }
 
     template <typename Type> const std::string &full_name(const Type *type) const

@@ -83,6 +83,8 @@ extern const struct serde_format serde_avro, serde_protobuf, serde_json_schema;
 /* Whether a job that decodes must write this field of the outermost record or message. */
 bool serde_needs_field(const struct serde_job *job, struct view name);
 
+/* Copies as much as fits. `out` has SERDE_TEXT_BYTES. */
+void serde_set_text(char *out, const char *text);
 /* Sets the text and returns false. */
 bool serde_fail(struct serde_error *error, const char *format, ...) PRINTF(2, 3);
 /* Adds a warning to that in `error`. */

@@ -12,6 +12,13 @@
 #define OUTPUT_BASE_BYTES (1u << 20)
 #define OUTPUT_PER_BYTE   256u
 
+void serde_set_text(char *out, const char *text)
+{
+    size_t size = strnlen(text, SERDE_TEXT_BYTES - 1);
+    memcpy(out, text, size);
+    out[size] = '\0';
+}
+
 bool serde_fail(struct serde_error *error, const char *format, ...)
 {
     char text[SERDE_TEXT_BYTES]; /* An argument may be the previous text. */
@@ -114,8 +121,11 @@ size_t serde_output_limit(struct view input)
 static void put_member(struct json_writer *writer, const char *prefix, struct json_item item)
 {
     char key[32];
-    (void)snprintf(key, sizeof(key), "%s%c%s", prefix,
-                   *prefix == '\0' ? *item.key : toupper(*item.key), item.key + 1);
+    size_t start = strlen(prefix), size = strlen(item.key) + 1;
+    assert(start + size <= sizeof(key));
+    memcpy(key, prefix, start);
+    memcpy(key + start, item.key, size);
+    if (start > 0) key[start] = (char)toupper(key[start]);
     item.key = key;
     JSON_PUT(writer, item);
 }
