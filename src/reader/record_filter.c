@@ -123,12 +123,18 @@ static enum record_filter_result test_json(struct record_filter *filter,
 
 /* ---- records --------------------------------------------------------------------------------- */
 
+/* The name of such a header has an underscore. */
+static bool may_have_schema_header(const struct record *record)
+{
+    struct view bytes = record->header_bytes;
+    return bytes.size > 0 && memchr(bytes.data, '_', bytes.size) != NULL;
+}
+
 struct view record_filter_schema_header(const struct record *record, bool is_key)
 {
-    struct view found = VIEW_EMPTY, bytes = record->header_bytes;
+    struct view found = VIEW_EMPTY;
     struct record_header header;
-    if (bytes.size == 0 || memchr(bytes.data, '_', bytes.size) == NULL)
-        return found; /* As its name has. */
+    if (!may_have_schema_header(record)) return found;
     for (uint32_t at = 0; record_header_next(record, &at, &header);)
         if (serde_is_schema_header(&(struct serde_record){.is_key = is_key}, header.key))
             found = header.value;
@@ -236,8 +242,19 @@ uint32_t record_filter_skip(const struct record_filter *filter,
     return needle_find(&filter->shortcut->needle, records);
 }
 
+/* As the prefix with a schema id does. */
+static bool begins_with_zero(struct view bytes)
+{
+    return bytes.size > 0 && bytes.data[0] == 0;
+}
+
 bool record_filter_must_decode(const struct record_filter *filter, const struct record *record)
 {
+    /* One look settles it for the key and the value of most records. */
+    if (!filter->decoder.all_keys && !filter->decoder.all_values &&
+        !begins_with_zero(record->key) && !begins_with_zero(record->value) &&
+        !may_have_schema_header(record))
+        return false;
     return (reads(filter->shortcut, FILTER_KEY) && may_have_schema(filter, record, true)) ||
            (reads(filter->shortcut, FILTER_FIELD) && may_have_schema(filter, record, false));
 }
