@@ -62,6 +62,13 @@ def fill(node: RegistryNode, topic: str, lines: bytes, size_mb: int, *options: s
     return repeats * len(lines) / 10**6
 
 
+def fill_encoded(node: RegistryNode, kind: str, lines: bytes, size_mb: int) -> float:
+    """As fill(), for the topic whose name is that of the schema's kind in lower case."""
+    topic = kind.lower()
+    node.registry.register(f"{topic}-value", SCHEMAS[kind], schemaType=kind)
+    return fill(node, topic, lines, size_mb, "--value-schema", f"{topic}-value")
+
+
 def measure(command: list[str], finds_one: bool = True) -> Cost:
     before, start = resource.getrusage(resource.RUSAGE_CHILDREN), time.monotonic()
     done = subprocess.run(command, stdout=subprocess.PIPE if finds_one else subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, check=False)
@@ -71,9 +78,9 @@ def measure(command: list[str], finds_one: bool = True) -> Cost:
     return Cost(after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime, wall_s)
 
 
-def medians(commands: dict[str, list[str]], rounds: int) -> dict[str, Cost]:
+def medians(commands: dict[str, list[str]], rounds: int, finds_one: bool = True) -> dict[str, Cost]:
     """The commands take turns, so that they meet the same noise."""
-    results = [[measure(command) for command in commands.values()] for _ in range(rounds)]
+    results = [[measure(command, finds_one) for command in commands.values()] for _ in range(rounds)]
     return {name: Cost(*map(statistics.median, zip(*costs, strict=True))) for name, costs in zip(commands, zip(*results, strict=True), strict=True)}
 
 
@@ -103,9 +110,7 @@ def json_rows(node: RegistryNode, codec: str, lines: bytes, options: argparse.Na
 
 
 def schema_row(node: RegistryNode, kind: str, lines: bytes, options: argparse.Namespace) -> bool:
-    topic = kind.lower()
-    node.registry.register(f"{topic}-value", SCHEMAS[kind], schemaType=kind)
-    size_mb = fill(node, topic, lines, options.schema_mb, "--value-schema", f"{topic}-value")
+    topic, size_mb = kind.lower(), fill_encoded(node, kind, lines, options.schema_mb)
     consume = [str(DOHLE), "consume", topic, "-b", node.address, "--decode"]
     whole, field = measure(consume, finds_one=False), medians({"field": [*consume, "--field", f"id={WANTED}"]}, options.rounds)["field"]
     show(f"{topic}: decoding and printing all", size_mb, whole)
