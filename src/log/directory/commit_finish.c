@@ -132,8 +132,6 @@ static void commit_succeed(struct log_commit *commit)
         commit_names(directory, container_of(node, struct log, names));
     small = totals->total_small - small;
     bool contended = !list_empty(commit->queue);
-    if (commit->kind == COMMIT_DIRECT && directory->journal != NULL)
-        directory->journal->contended_direct += contended;
     if (small > 1 || contended || !list_empty(&logs->queues->write_queue))
         totals->total_crowded += small;
     if (commit->kind == COMMIT_DIRECT)

@@ -408,7 +408,7 @@ static void a_producer_that_outruns_the_disk_is_slowed_evenly(void **state)
     uint64_t steady_bytes = 0;
     while (io_now_ms(rig->io) < steady_ms + 1000) {
         struct log_appended out;
-        struct rig_batch batch = {.count = 1, .value_bytes = LARGE_BYTES};
+        struct rig_batch batch = {.count = 1, .value_bytes = 40000};
         int result = rig_append_buf(logs[0], rig_batch(rig, &batch), &out);
         if (result == LOG_E_BUSY) {
             io_turn(rig->io, logs_turn(rig->logs));
@@ -418,7 +418,7 @@ static void a_producer_that_outruns_the_disk_is_slowed_evenly(void **state)
         if (io_now_ms(rig->io) < steady_ms) continue;
         longest_wait_ms = MAX(longest_wait_ms, io_now_ms(rig->io) - appended_ms);
         appended_ms = io_now_ms(rig->io);
-        steady_bytes += LARGE_BYTES;
+        steady_bytes += batch.value_bytes;
     }
     assert_in_range(longest_wait_ms, 1, 40);
     assert_in_range(steady_bytes, 9U << 20, 11U << 20); /* Half of the limit for each commit. */

@@ -188,7 +188,7 @@ static void checkpoint_join(struct journal_committer *committer, int64_t now_ms)
 static bool has_time(const struct journal_committer *committer, int64_t now_ms)
 {
     const struct log_journal *journal = &committer->journal;
-    return now_ms < journal->oldest_ms + INTERVAL_MS / 2 && !journal->busy &&
+    return now_ms < journal->oldest_ms + INTERVAL_MS / 2 && !journal->bandwidth_bound &&
            journal->seal_position < journal->member.progress.header.start &&
            !is_saturated(committer->directory) && !has_reached(committer, LEVEL_STARTS);
 }

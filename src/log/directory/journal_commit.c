@@ -58,7 +58,6 @@ static void settle(struct journal_committer *committer)
         log_directory_synced(directory, progress->last_ended_us - progress->last_started_us);
     pace_ended(&committer->pace, directory, progress->last_started_us, progress->last_ended_us,
                progress->filling_bytes > 0);
-    journal->contended_commits += progress->filling_bytes > 0;
     if (directory->error == 0) log_journal_settle(journal);
 }
 

@@ -269,13 +269,13 @@ static void the_journal_leaves_most_of_the_free_space(void **state)
     expect_survival(f);
 }
 
-/* The window that has just ended had 5 MiB, and this many contended commits of each kind. */
+/* The window that has just ended had 5 MiB, and this many direct commits. */
 static void end_window(const struct fixture *f, uint64_t commits)
 {
     struct log_journal *journal = f->run.log->directory->journal;
     journal->window_started_ms = io_now_ms(f->run.rig->io) - 250;
     journal->window_bytes = 5U << 20;
-    journal->contended_direct = journal->contended_commits = commits;
+    journal->window_direct_commits = commits;
 }
 
 /* Writing them twice would halve the throughput of the disk. */
@@ -287,7 +287,7 @@ static void medium_writes_skip_the_journal_at_a_high_rate(void **state)
     settle(&f->run);
     append_settled(f, 1, 10000);
     assert_int_equal(journal_commits(f), 1);
-    end_window(f, 10);
+    end_window(f, 5);
     append_settled(f, 1, 10000);
     assert_int_equal(journal_commits(f), 1);
     append_settled(f, 1, SMALL_BYTES);
@@ -298,26 +298,64 @@ static void medium_writes_skip_the_journal_at_a_high_rate(void **state)
     expect_survival(f);
 }
 
-/* A default Java producer with one partition has 80 KiB in flight. */
-static void writers_that_wait_for_small_commits_use_the_journal(void **state)
+static void a_slow_device_journals_larger_commits(void **state)
+{
+    (void)state;
+    const struct {
+        int64_t latency_us;
+        uint64_t commits;
+        uint32_t value_bytes;
+        bool journaled;
+    } cases[] = {
+        {100,  64, 80000,  true },
+        {100,  64, 100000, false},
+        {100,  32, 80000,  false},
+        {1500, 11, 80000,  true },
+        {1500, 10, 80000,  false},
+    };
+    struct fixture *f = automatic_new(IO_FILESYSTEM_JOURNALED);
+    append_until_the_journal_is_due(f);
+    settle(&f->run);
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        uint64_t before = journal_commits(f);
+        f->run.log->directory->device->latency_us = cases[i].latency_us;
+        end_window(f, cases[i].commits);
+        append_settled(f, 1, cases[i].value_bytes);
+        assert_int_equal(journal_commits(f) - before, cases[i].journaled);
+    }
+    expect_survival(f);
+}
+
+static void the_writes_of_other_shards_count_too(void **state)
 {
     (void)state;
     struct fixture *f = automatic_new(IO_FILESYSTEM_JOURNALED);
     append_until_the_journal_is_due(f);
     settle(&f->run);
-    end_window(f, 64);
-    append_settled(f, 2, 80000);
-    assert_int_equal(journal_commits(f), 2);
-    assert_int_equal(f->run.log->directory->journal->contended_commits,
-                     0); /* None was contended. */
-    append_settled(f, 1, 100000);
-    assert_int_equal(journal_commits(f), 2);
-    end_window(f, 32);
-    append_settled(f, 1, 80000);
-    assert_int_equal(journal_commits(f), 2);
-    end_window(f, 64);
-    append_settled(f, 1, 80000);
-    assert_int_equal(journal_commits(f), 3);
+    struct log_journal *journal = f->run.log->directory->journal;
+    journal->window_started_ms = io_now_ms(f->run.rig->io) - 250;
+    journal->member.ring->written_bytes += 5U << 20;
+    append_settled(f, 1, 10000);
+    assert_int_equal(journal_commits(f), 0);
+    expect_survival(f);
+}
+
+/* A default Java producer has 80 KiB in flight for one partition. Each commit takes all of that, so
+ * no write waits when it ends. */
+static void a_lone_producer_gets_a_journal_and_stays_in_it(void **state)
+{
+    (void)state;
+    struct fixture *f = automatic_new(IO_FILESYSTEM_JOURNALED);
+    f->run.rig->config.segment_bytes = 64U << 20;
+    log_configure(f->run.log, &f->run.rig->config);
+    append_settled(f, 62, 80000);
+    assert_non_null(f->run.log->directory->journal);
+    uint64_t before = journal_commits(f);
+    int64_t until_ms = io_now_ms(f->run.rig->io) + 600;
+    for (uint64_t appends = 1; appends < 100 || io_now_ms(f->run.rig->io) < until_ms; appends++) {
+        append_settled(f, 1, 80000);
+        assert_int_equal(journal_commits(f) - before, appends);
+    }
     expect_survival(f);
 }
 
@@ -332,7 +370,9 @@ int main(void)
         cmocka_unit_test(a_shutdown_during_the_creation_leaves_no_journal),
         cmocka_unit_test(the_journal_leaves_most_of_the_free_space),
         cmocka_unit_test(medium_writes_skip_the_journal_at_a_high_rate),
-        cmocka_unit_test(writers_that_wait_for_small_commits_use_the_journal),
+        cmocka_unit_test(a_slow_device_journals_larger_commits),
+        cmocka_unit_test(the_writes_of_other_shards_count_too),
+        cmocka_unit_test(a_lone_producer_gets_a_journal_and_stays_in_it),
         cmocka_unit_test(the_creation_survives_a_fault_at_every_call),
         cmocka_unit_test(a_busy_segment_is_flushed_before_the_checkpoint),
     };

@@ -122,8 +122,9 @@ struct journal_ring {
     struct io *shard_io[NET_SHARDS_MAX];
 
     struct journal_bypass bypass;
-    _Atomic uint32_t version; /* progress.version, to be read without the lock. */
-    pthread_mutex_t lock;     /* Guards the rest, but for `commit` while it runs. */
+    _Atomic uint64_t written_bytes; /* To the segments. Each shard adds its part now and then. */
+    _Atomic uint32_t version;       /* progress.version, to be read without the lock. */
+    pthread_mutex_t lock;           /* Guards the rest, but for `commit` while it runs. */
     struct journal_progress progress;
     struct journal_buffer filling;
     struct journal_commit commit;

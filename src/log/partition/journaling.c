@@ -6,19 +6,20 @@
 #include "log/partition/update.h"
 #include "record/crc.h"
 
-/* A larger write fills its pages, so writing it twice would cost more than it saves. */
-#define JOURNALED_WRITE_BYTES_MAX (32U * 1024U)
+/* The largest write for the journal. It holds the five batches of a default Java producer. */
+#define SMALL_WRITE_BYTES (96U * 1024U)
 
-/* If commits keep writes waiting although they are smaller than this on average, their latency
- * limits the writers, and the bandwidth does not. It holds the five batches of a default Java
- * producer. */
-#define SMALL_COMMIT_BYTES        (96U * 1024U)
-#define SMALL_COMMIT_BYTES_PER_MS (UINT64_C(4) * 1024)
+/* Writing so many bytes again costs about as much as the operation that syncs their segment. */
+#define OPERATION_BYTES        (8U * 1024U)
+#define SCARCE_OPERATION_BYTES (32U * 1024U)
 
-/* Above this rate the limit is lower, unless the device is short of operations. */
-#define BUSY_BYTES_PER_MS    (UINT64_C(16) * 1024)
-#define BUSY_WRITE_BYTES_MAX (8U * 1024U)
-#define BUSY_WINDOW_MS       250
+/* Writing so many bytes again takes about as long as the journal saves in each commit. */
+#define COMMIT_BYTES      (UINT64_C(96) * 1024)
+#define SLOW_COMMIT_BYTES (UINT64_C(512) * 1024)
+
+/* Any device has the bandwidth to write this rate twice. */
+#define MODEST_BYTES_PER_MS (UINT64_C(16) * 1024)
+#define WINDOW_MS           250
 
 #define BACKLOG_INTERVAL_MS 10
 
@@ -39,7 +40,7 @@ static bool may_be_journaled(const struct segment *segment)
 
 bool log_journal_suits(const struct segment *segment, uint32_t size_bytes)
 {
-    return size_bytes <= JOURNALED_WRITE_BYTES_MAX && may_be_journaled(segment);
+    return size_bytes <= SMALL_WRITE_BYTES && may_be_journaled(segment);
 }
 
 bool log_journal_flushes_early(const struct segment *segment)
@@ -91,24 +92,29 @@ static void count_rate(struct log_journal *journal, const struct log_write *writ
 {
     int64_t now_ms = io_now_ms(write->log->logs->io);
     int64_t elapsed_ms = now_ms - journal->window_started_ms;
-    if (elapsed_ms >= BUSY_WINDOW_MS) {
-        uint64_t bytes_per_ms = journal->window_bytes / (uint64_t)elapsed_ms;
-        /* The two kinds of commit run side by side. */
-        uint64_t commits = MAX(journal->contended_direct, journal->contended_commits);
-        journal->busy = bytes_per_ms >= BUSY_BYTES_PER_MS;
-        journal->latency_bound = bytes_per_ms >= SMALL_COMMIT_BYTES_PER_MS &&
-                                 journal->window_bytes < commits * SMALL_COMMIT_BYTES;
+    if (elapsed_ms >= WINDOW_MS) {
+        uint64_t total_bytes = journal->member.ring->written_bytes += journal->window_bytes;
+        uint64_t ended = journal->member.progress.commits_ended;
+        /* The journal's commits and the direct ones of each shard run side by side. */
+        uint64_t commits =
+            MAX(journal->window_direct_commits, ended - MIN(journal->window_commits_ended, ended));
+        uint64_t commit_bytes =
+            io_device_is_slow(write->log->directory->device) ? SLOW_COMMIT_BYTES : COMMIT_BYTES;
+        journal->bandwidth_bound =
+            total_bytes - journal->window_total_bytes >=
+            MAX(commits * commit_bytes, (uint64_t)elapsed_ms * MODEST_BYTES_PER_MS);
         journal->window_started_ms = now_ms;
-        journal->window_bytes = journal->contended_direct = journal->contended_commits = 0;
+        journal->window_total_bytes = total_bytes;
+        journal->window_commits_ended = ended;
+        journal->window_bytes = journal->window_direct_commits = 0;
     }
     journal->window_bytes += write->size_bytes;
 }
 
 static uint32_t write_bytes_max(const struct log_directory *directory)
 {
-    if (directory->journal->latency_bound) return SMALL_COMMIT_BYTES;
-    return directory->journal->busy && !lacks_operations(directory) ? BUSY_WRITE_BYTES_MAX
-                                                                    : JOURNALED_WRITE_BYTES_MAX;
+    if (!directory->journal->bandwidth_bound) return SMALL_WRITE_BYTES;
+    return lacks_operations(directory) ? SCARCE_OPERATION_BYTES : OPERATION_BYTES;
 }
 
 static bool is_bypassed(const struct log_directory *directory)
@@ -138,6 +144,7 @@ void log_journal_observe_commit(struct log_directory *directory, uint32_t files,
 {
     struct log_journal *journal = directory->journal;
     struct journal_load commit = {files, bytes, logs_other_shards(directory->logs) + 1};
+    journal->window_direct_commits++;
     journal->bypassed_commits += is_bypassed(directory);
     journal_bypass_observe_commit(&journal->member.ring->bypass, &journal->bypass_window, commit,
                                   io_now_ms(directory->logs->io));

@@ -28,12 +28,12 @@ struct log_journal {
     uint64_t flushing_bytes; /* and of the earlier ones until it has flushed them. */
     bool holds_slots;        /* Some of its segments cannot be closed before their sync. */
 
-    int64_t window_started_ms;  /* Monotonic: since when the next three count. */
-    uint64_t window_bytes;      /* Written to the directory's segments. */
-    uint64_t contended_commits; /* Of the journal: writes were waiting when they ended. */
-    uint64_t contended_direct;  /* The same for the shard's direct commits. */
-    bool busy;                  /* The rate was high in the previous window. */
-    bool latency_bound;         /* That window had many bytes, but few for each of those. */
+    int64_t window_started_ms;      /* Monotonic: when the load was last judged, */
+    uint64_t window_total_bytes;    /* and journal_ring.written_bytes */
+    uint64_t window_commits_ended;  /* and journal_progress.commits_ended then. */
+    uint64_t window_bytes;          /* What the shard has written since, */
+    uint64_t window_direct_commits; /* and how often it has synced segments directly. */
+    bool bandwidth_bound;           /* The previous window had a high rate, in large commits. */
 
     int64_t next_backlog_ms; /* Monotonic: when the waiting writes may be counted again. */
     struct journal_bypass_window bypass_window;

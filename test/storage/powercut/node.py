@@ -23,7 +23,7 @@ from dohle import Node  # noqa: E402
 from kmsg import Connection  # noqa: E402
 
 PARTITIONS, PRODUCERS = 96, 3
-SMALL_SIZES, LARGE_SIZE = range(20, 600, 9), 40000  # A record's size identifies its value.
+SMALL_SIZES, LARGE_SIZE = range(20, 600, 9), 100000  # A record's size identifies its value.
 BURST_SIZE, BURST_PAUSE_S = 16000, 0.2
 WINDOW_SIZES = range(34000, 81000, 4000)
 RETRIABLE = (3, 5, 6)  # The topic or its leader is not known yet.

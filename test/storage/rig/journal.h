@@ -10,7 +10,7 @@
 #define SEGMENT "/tmp/d/t-0/00000000000000000000.log"
 
 #define SMALL_BYTES 100U
-#define LARGE_BYTES 40000U
+#define LARGE_BYTES 100000U /* Too large for the journal. */
 
 struct fixture {
     struct sim_world *world;
