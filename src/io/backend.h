@@ -59,6 +59,7 @@ struct io_backend {
     void (*set_checksum)(struct io_file *file, uint32_t checksum);
     bool (*checksum)(struct io_file *file, uint32_t *out);
     int (*reserve)(struct io *io, struct io_file *file, uint64_t offset, uint64_t size);
+    void (*write_back)(struct io_file *file, uint64_t size); /* May be NULL. */
     int (*sync)(struct io *io, struct io_file *file);
     int (*sync_dir)(struct io *io, const char *path);
     /* Optional: else one after the other. */

@@ -7,6 +7,7 @@
 #include "io/half_close.h"
 #include "io/retransmits.h"
 #include "io/shrink.h"
+#include "io/write_back.h"
 
 #include <errno.h>
 
@@ -433,6 +434,12 @@ bool io_disk_checksum(struct io *io, struct io_file *file, uint32_t *out)
 int io_disk_reserve(struct io *io, struct io_file *file, uint64_t offset, uint64_t size)
 {
     return (int)counted(io, io->backend->reserve(io, file, offset, size));
+}
+
+void io_disk_write_back(struct io *io, struct io_file *file, uint64_t size)
+{
+    assert(size > 0);
+    if (io->backend->write_back != NULL) io->backend->write_back(file, size);
 }
 
 int io_disk_sync(struct io *io, struct io_file *file)

@@ -559,6 +559,7 @@ const struct io_backend posix_backend = {
     .set_checksum = posix_set_checksum,
     .checksum = posix_checksum,
     .reserve = posix_reserve,
+    .write_back = posix_write_back,
     .sync = posix_sync_charged,
     .sync_dir = posix_sync_dir,
     .sync_all = posix_sync_all,

@@ -41,6 +41,11 @@ struct io_device *posix_device(struct io *io, const char *path)
     return device_numbered(info.st_dev);
 }
 
+void posix_write_back(struct io_file *file, uint64_t size)
+{
+    platform_start_writeback(file->fd, 0, size);
+}
+
 void posix_limit_reads(struct io_file *file, struct io_device *device)
 {
     if (file->limit != NULL) return;

@@ -246,6 +246,7 @@ void posix_durable_writes_close(struct posix *p);   /* Waits for those in flight
 
 /* posix_device.c */
 struct io_device *posix_device(struct io *io, const char *path);
+void posix_write_back(struct io_file *file, uint64_t size);
 void posix_limit_reads(struct io_file *file, struct io_device *device);
 /* As posix_readv(), as a background task: of a file with a `limit`, and of one in direct mode. */
 int64_t posix_read_limited(struct io_file *file, void *out, size_t size, uint64_t offset);

@@ -198,6 +198,7 @@ int64_t log_journal_turn(struct log_directory *directory, int64_t now_ms)
     int64_t next_ms = journal_checkpoint_turn(committer, now_ms);
     next_ms = sooner_ms(next_ms, erasure_turn(committer, now_ms));
     next_ms = sooner_ms(next_ms, commit_turn(committer, now_ms));
+    journal_write_back_turn(&committer->write_back, directory);
     if (logs_other_shards(directory->logs) > 0) {
         int64_t started_ms = log_journal_started_ms(directory);
         io_disk_awaits_sync(directory->logs->io, directory->index,

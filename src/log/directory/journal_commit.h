@@ -8,6 +8,7 @@
  * directory fails for another reason. Thread: the shard's. */
 #pragma once
 
+#include "log/directory/journal_write_back.h"
 #include "log/directory/pace.h"
 #include "log/partition/journaling.h"
 
@@ -24,6 +25,7 @@ struct journal_committer {
     uint64_t commits_seen;  /* journal_progress.commits_ended, as last acted on. */
     uint32_t commit_bytes;  /* The payload of `op`, as far as this shard knew. */
     struct commit_pace pace;
+    struct journal_write_back write_back;
 
     uint64_t erase_end; /* The entries below it may hold removed records; 0: none waits. */
     int64_t erase_ms;   /* Monotonic: when the shard asks the ring to erase them. */

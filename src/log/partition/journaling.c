@@ -23,8 +23,10 @@
 
 #define BACKLOG_INTERVAL_MS 10
 
-/* So much of one segment is flushed before the next checkpoint. */
-#define EARLY_FLUSH_BYTES (512U * 1024U)
+/* A segment is flushed before the next checkpoint once it has this part of the limit of unsynced
+ * data, and at least so many bytes. */
+#define EARLY_FLUSH_PARTS     16U
+#define EARLY_FLUSH_BYTES_MIN (UINT64_C(512) * 1024)
 
 static bool may_be_journaled(const struct segment *segment)
 {
@@ -45,8 +47,10 @@ bool log_journal_suits(const struct segment *segment, uint32_t size_bytes)
 
 bool log_journal_flushes_early(const struct segment *segment)
 {
-    return segment->written_bytes - segment->flushed_bytes >= EARLY_FLUSH_BYTES &&
-           list_empty(&segment->log->directory->covered) && !log_journal_was_closed(segment);
+    const struct log_directory *directory = segment->log->directory;
+    uint64_t least = MAX(directory->unsynced_max / EARLY_FLUSH_PARTS, EARLY_FLUSH_BYTES_MIN);
+    return segment->written_bytes - segment->flushed_bytes >= least &&
+           list_empty(&directory->covered) && !log_journal_was_closed(segment);
 }
 
 bool log_journal_takes_room(const struct log_directory *directory)

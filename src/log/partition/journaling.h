@@ -49,8 +49,8 @@ void log_journal_observe_commit(struct log_directory *directory, uint32_t files,
 /* Whether an append of this size to the segment belongs in a journal. */
 bool log_journal_suits(const struct segment *segment, uint32_t size_bytes);
 
-/* Whether a journaled segment should join the background commit now, so that no checkpoint has much
- * to write at once. Segments take turns. */
+/* Whether a journaled segment should join the background commit now, so that a few busy segments do
+ * not cause a checkpoint of all. Segments take turns. */
 bool log_journal_flushes_early(const struct segment *segment);
 
 /* Whether a checkpoint would free a good part of the shard's limit of unsynced data. The directory

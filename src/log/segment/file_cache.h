@@ -16,8 +16,9 @@ struct log_file {
     uint32_t ranges; /* References held by read ranges. */
     bool dirty;      /* Has unsynced bytes or a write in progress: occupies a write slot. */
     bool journaled;  /* Instead of `dirty`: the journal has those bytes and watches the file. */
-    struct list lru; /* On file_cache.lru. */
-    struct segment *segment; /* NULL: it is open only for its remaining readers. */
+    uint32_t written_back_bytes; /* See directory/journal_write_back.h. */
+    struct list lru;             /* On file_cache.lru. */
+    struct segment *segment;     /* NULL: it is open only for its remaining readers. */
 };
 
 struct file_cache {
