@@ -55,7 +55,8 @@ static bool has_reached(const struct journal_committer *committer, enum checkpoi
     uint64_t sixteenths = (is_saturated(directory) ? saturated_levels : usual_levels)[level];
     return (directory->unsynced_bytes * 16 >= directory->unsynced_max * sixteenths &&
             log_journal_takes_room(directory)) ||
-           (progress->head - progress->header.start) * 16 >= progress->full_sectors * sixteenths;
+           (progress->head - progress->header.start) * 16 >=
+               journal_capacity_sectors(progress) * sixteenths;
 }
 
 static bool blocks_writers(const struct journal_committer *committer)
@@ -180,8 +181,9 @@ static void checkpoint_join(struct journal_committer *committer, int64_t now_ms)
         segment_of(node)->journal.checkpoint_bytes = segment_of(node)->written_bytes;
         count++;
     }
-    if (count * (logs_other_shards(committer->directory->logs) + 1) >= WHOLE_SEGMENTS)
-        journal_ring_hurry(&journal->member);
+    count *= logs_other_shards(committer->directory->logs) + 1;
+    journal_ring_suit(&journal->member, count);
+    if (count >= WHOLE_SEGMENTS) journal_ring_hurry(&journal->member);
 }
 
 /* Whether the running checkpoint can afford slices of one segment, which delay commits least. */

@@ -1,11 +1,13 @@
-/* journal_commit_test.c - commits that the event loop submits, large commits, the bypass, and the
- * syncs ahead of a roll, on a simulated disk. */
+/* journal_commit_test.c - commits that the event loop submits, large commits, the bypass, the
+ * write-back, the size of the ring, and the syncs ahead of a roll, on a simulated disk. */
 #include "test/storage/rig/journal.h"
 
 #include <errno.h>
 
 #include "io/device.h"
 #include "log/directory/journal_commit.h"
+#include "log/partition/segment_list.h"
+#include "log/segment/file_cache.h"
 
 enum { LOGS = 40, BATCH_BYTES = 30000, VERSION_AT = 12 };
 
@@ -315,6 +317,136 @@ static void a_saturated_journal_is_bypassed_until_the_load_falls(void **state)
     server_free(&server);
 }
 
+/* ---- the write-back -------------------------------------------------------------------------- */
+
+static uint32_t written_back_count(const struct server *server)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < server->count; i++)
+        count += log_active(server->logs[i])->file->written_back_bytes > 0;
+    return count;
+}
+
+static void busy_segments_are_written_back_in_turns_without_a_sync(void **state)
+{
+    (void)state;
+    struct server server = server_new(1, 6, (struct logs_options){.journal_bytes = 16 * MIB});
+    sim_node_slow_disk(server.node, 0, 2);
+    server.logs[0]->directory->device->latency_us = 2000;
+    uint64_t syncs = io_counts(server.rig->io).commits;
+    for (uint32_t round = 1; round <= 20; round++) {
+        append_to_all(&server, BATCH_BYTES);
+        rig_settle(server.rig);
+        if (round <= 4) assert_int_equal(written_back_count(&server), 0);
+        if (round == 5) assert_in_range(written_back_count(&server), 1, 3);
+    }
+    for (uint32_t i = 0; i < server.count; i++) {
+        const struct segment *segment = log_active(server.logs[i]);
+        assert_in_range(segment->written_bytes - segment->file->written_back_bytes, 0, MIB / 4);
+        assert_int_equal(segment->file->references, 1);
+    }
+    assert_int_equal(io_counts(server.rig->io).commits, syncs);
+    expect_durable_records(&server, SIM_CRASH_WORST);
+    server_free(&server);
+}
+
+/* ---- the size of the ring -------------------------------------------------------------------- */
+
+enum { SMALL_RING_SECTORS = 16 * MIB / JOURNAL_SECTOR_BYTES, SECTOR_COMMIT_AT = 4 };
+
+static void append_to_first(const struct server *server)
+{
+    rig_append(server->rig, server->logs[0], &(struct rig_batch){.count = 1, .value_bytes = 90000});
+}
+
+/* Returns once the commit has begun that doubles the ring, or everything is done. */
+static bool reaches_the_doubling(const struct server *server)
+{
+    const struct journal_ring *ring = ring_of(server);
+    for (;;) {
+        int64_t until_ms = logs_turn(server->rig->logs);
+        if (ring->commit.header.ring_sectors > SMALL_RING_SECTORS) return true;
+        if (logs_idle(server->rig->logs)) return false;
+        (void)io_turn(server->rig->io, until_ms);
+    }
+}
+
+static void checkpoint_all(const struct server *server)
+{
+    server->logs[0]->directory->commit_wanted = true;
+    rig_settle(server->rig);
+}
+
+static void erase_spent_entries(const struct server *server)
+{
+    struct journal_member *member = &server->logs[0]->directory->journal->member;
+    checkpoint_all(server);
+    journal_ring_request_erasure(member, member->progress.header.start);
+    rig_settle(server->rig);
+    struct view file = sim_node_peek(server->node, JOURNAL);
+    for (uint32_t at = JOURNAL_PAGE_BYTES; at < file.size; at += JOURNAL_SECTOR_BYTES)
+        assert_int_equal(load_be64(file.data + at + SECTOR_COMMIT_AT), 0);
+}
+
+/* One partition wraps a new ring at half of its full size. Then all partitions are written. */
+static struct server server_at_the_doubling(void)
+{
+    struct server server = server_new(
+        1, LOGS, (struct logs_options){.journal_bytes = 32 * MIB, .journal_syncs_per_s = 1});
+    sim_node_space(server.node, UINT64_C(1024) * MIB);
+    for (int i = 0; server.logs[0]->directory->journal == NULL; i++) {
+        assert_true(i < 10);
+        append_to_first(&server);
+        rig_settle(server.rig);
+    }
+    const struct journal_progress *progress = &ring_of(&server)->progress;
+    while (progress->head < SMALL_RING_SECTORS + 1000) {
+        append_to_first(&server);
+        assert_false(reaches_the_doubling(&server));
+    }
+    assert_int_equal(sim_node_peek(server.node, JOURNAL).size, JOURNAL_PAGE_BYTES + 16 * MIB);
+    append_to_all(&server, SMALL_BYTES);
+    rig_settle(server.rig);
+    erase_spent_entries(&server);
+    do {
+        assert_true(progress->head < 3 * SMALL_RING_SECTORS);
+        append_to_first(&server);
+    } while (!reaches_the_doubling(&server));
+    assert_true(progress->header.start < progress->head);
+    assert_true(progress->head > 2 * SMALL_RING_SECTORS);
+    return server;
+}
+
+static void a_ring_grows_only_for_many_partitions_and_is_still_erased(void **state)
+{
+    (void)state;
+    struct server server = server_at_the_doubling();
+    expect_durable_records(&server, SIM_CRASH_WORST);
+    rig_settle(server.rig);
+    assert_int_equal(ring_of(&server)->progress.header.ring_sectors, 2 * SMALL_RING_SECTORS);
+    append_to_all(&server, 5000);
+    rig_settle(server.rig);
+    expect_durable_records(&server, SIM_CRASH_WORST);
+    erase_spent_entries(&server);
+    server_free(&server);
+}
+
+/* The disk has either header, with any part of the commit. */
+static void a_crash_in_the_doubling_loses_nothing(void **state)
+{
+    (void)state;
+    struct server server = server_at_the_doubling();
+    sim_node_fault(
+        server.node,
+        &(struct sim_fault){.kind = SIM_FAULT_CRASH, .calls = SIM_CALL_SYNC, .under = JOURNAL});
+    while (!sim_node_crashed(server.node))
+        rig_turn(server.rig);
+    const enum sim_crash kinds[] = {SIM_CRASH_KILL, SIM_CRASH_WORST, SIM_CRASH_SECTORS};
+    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
+        expect_durable_records(&server, kinds[i]);
+    server_free(&server);
+}
+
 /* ---- without a journal ----------------------------------------------------------------------- */
 
 static void replicated_syncs_early_only_ahead_of_a_roll(void **state)
@@ -340,6 +472,9 @@ int main(void)
         cmocka_unit_test(a_crash_in_any_commit_of_a_burst_loses_nothing),
         cmocka_unit_test(a_small_node_or_journal_keeps_its_buffers_and_version),
         cmocka_unit_test(a_saturated_journal_is_bypassed_until_the_load_falls),
+        cmocka_unit_test(busy_segments_are_written_back_in_turns_without_a_sync),
+        cmocka_unit_test(a_ring_grows_only_for_many_partitions_and_is_still_erased),
+        cmocka_unit_test(a_crash_in_the_doubling_loses_nothing),
         cmocka_unit_test(replicated_syncs_early_only_ahead_of_a_roll),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

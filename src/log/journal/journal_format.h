@@ -2,7 +2,7 @@
  *
  * A journal holds copies of bytes that were appended to segment files and may not be synced there.
  * It is a header page and a ring of 512-byte sectors, each written and synced before its first use.
- * R may grow until the ring first wraps. Bytes after the ring mean nothing.
+ * R may grow if no commit from `start` on changes its place. Bytes after the ring mean nothing.
  * Integers are unsigned and big-endian. Unlisted bytes are zero.
  *
  * The header is the first sector of a 4096-byte page:

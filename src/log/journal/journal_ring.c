@@ -7,6 +7,11 @@
 #define GUARD_INTERVAL_MS 100
 #define LEAD_SECTORS_MAX  (UINT64_C(2) * 1024 * 1024 / JOURNAL_SECTOR_BYTES)
 
+/* A checkpoint costs a commit, and an operation for each segment. A ring of this size keeps both
+ * small beside the bytes that it writes. */
+#define TARGET_SECTORS_MIN (UINT64_C(16) * 1024 * 1024 / JOURNAL_SECTOR_BYTES)
+#define SEGMENT_SECTORS    (UINT64_C(512) * 1024 / JOURNAL_SECTOR_BYTES)
+
 /* The checksums of a larger commit would delay the event loop, and a job adds little to its cost.
  */
 #define SUBMITTED_BYTES_MAX (256U * 1024U)
@@ -137,6 +142,16 @@ static uint32_t sectors_allowed(const struct journal_ring *ring,
     return MIN(ring->filling.sectors_max, journal_sectors_max(header));
 }
 
+/* The smallest target with at least so many sectors. Each target divides the larger ones. */
+static uint64_t target_for(uint64_t full_sectors, uint64_t sectors)
+{
+    uint64_t target = full_sectors;
+    while (target / 2 >= MAX(sectors, TARGET_SECTORS_MIN) &&
+           target % (UINT64_C(2) * JOURNAL_PAGE_SECTORS) == 0)
+        target /= 2;
+    return target;
+}
+
 void journal_ring_open(struct journal_member *member,
                        const struct journal_header *header,
                        uint64_t full_sectors)
@@ -150,6 +165,7 @@ void journal_ring_open(struct journal_member *member,
         .state = JOURNAL_RING_OPEN,
         .header = *header,
         .full_sectors = full_sectors,
+        .target_sectors = target_for(full_sectors, header->ring_sectors),
         .commit_sectors_max = sectors_allowed(ring, header),
         .head = header->start,
         .durable = header->start,
@@ -237,6 +253,15 @@ void journal_ring_request_checkpoint(struct journal_member *member, enum journal
     unlock_changed(member, hurries ? progress->unflushed : begin_checkpoint(member->ring));
 }
 
+void journal_ring_suit(struct journal_member *member, uint64_t segments)
+{
+    uint64_t target = target_for(member->progress.full_sectors, segments * SEGMENT_SECTORS);
+    if (target <= member->progress.target_sectors) return;
+    struct journal_progress *progress = lock(member->ring);
+    progress->target_sectors = MAX(progress->target_sectors, target);
+    unlock_changed(member, 0);
+}
+
 void journal_ring_hurry(struct journal_member *member)
 {
     struct journal_progress *progress = lock(member->ring);
@@ -313,8 +338,7 @@ static int write_erasure(const struct journal_ring *ring, struct io *io)
 static uint64_t free_sectors(const struct journal_progress *progress)
 {
     const struct journal_header *header = &progress->header;
-    uint64_t used =
-        progress->head - (header->ring_sectors < progress->full_sectors ? 0 : header->start);
+    uint64_t used = progress->head - (journal_is_growing(progress) ? 0 : header->start);
     assert(used <= header->ring_sectors);
     return header->ring_sectors - used;
 }
@@ -379,8 +403,7 @@ enum journal_add_result journal_ring_add(struct journal_member *member,
 
 static bool can_grow(const struct journal_progress *progress, enum journal_upkeep upkeep)
 {
-    return upkeep >= JOURNAL_MAY_GROW && progress->header.ring_sectors < progress->full_sectors &&
-           progress->state == JOURNAL_RING_OPEN;
+    return upkeep >= JOURNAL_MAY_GROW && progress->state == JOURNAL_RING_OPEN;
 }
 
 bool journal_commit_is_needed(const struct journal_progress *progress, enum journal_upkeep upkeep)
@@ -388,7 +411,7 @@ bool journal_commit_is_needed(const struct journal_progress *progress, enum jour
     return progress->filling_bytes > 0 || progress->commit == JOURNAL_COMMIT_POSTPONED ||
            progress->flushed > progress->header.start ||
            (upkeep >= JOURNAL_MAY_ERASE && is_erasing(progress)) ||
-           (can_grow(progress, upkeep) &&
+           (can_grow(progress, upkeep) && journal_is_growing(progress) &&
             progress->header.ring_sectors <
                 progress->head + MIN(progress->commit_sectors_max, JOURNAL_COMMIT_SECTORS_MAX));
 }
@@ -405,7 +428,18 @@ static uint64_t growth_target(const struct journal_ring *ring, enum journal_upke
         return ring->file_sectors;
     uint64_t step = MAX(lead / 8, 2 * sectors);
     step = (step + JOURNAL_PAGE_SECTORS - 1) / JOURNAL_PAGE_SECTORS * JOURNAL_PAGE_SECTORS;
-    return MIN(ring->file_sectors + step, progress->full_sectors);
+    return MIN(ring->file_sectors + step, progress->target_sectors);
+}
+
+/* The size for the header of the commit that starts now, once it has its entries. They and the
+ * earlier ones from `start` on must keep their places, because the disk may get either header. */
+static uint64_t next_ring_sectors(const struct journal_ring *ring, uint64_t start)
+{
+    const struct journal_progress *progress = &ring->progress;
+    uint64_t size = progress->header.ring_sectors, larger = ring->file_sectors;
+    if (progress->head <= size) return larger;
+    bool keeps_places = larger % size == 0 && start % larger + (progress->head - start) <= size;
+    return keeps_places && larger == progress->target_sectors ? larger : size;
 }
 
 static void take_entries(struct journal_ring *ring)
@@ -441,7 +475,7 @@ bool journal_ring_start_commit(struct journal_member *member,
     if (commit->buffer.payload_bytes == 0) take_entries(ring);
     commit->header = progress->header;
     commit->header.start = progress->flushed;
-    commit->header.ring_sectors = ring->file_sectors;
+    commit->header.ring_sectors = next_ring_sectors(ring, commit->header.start);
     commit->header.large_commits = ring->large_end > commit->header.start;
     /* Until this commit is synced, the disk may have either header. */
     progress->commit_sectors_max =
@@ -504,8 +538,14 @@ static journal_shards end_synced(struct journal_ring *ring)
         progress->checkpoint = JOURNAL_NO_CHECKPOINT;
         concerned |= ring->users;
     }
-    progress->header = commit->header;
     progress->erased = commit->erase_until;
+    if (commit->header.ring_sectors > progress->header.ring_sectors &&
+        progress->head > progress->header.ring_sectors) {
+        /* The spent entries of the previous lap now count as earlier positions. */
+        if (!is_erasing(progress)) progress->erase_end = 0;
+        progress->erased = 0;
+    }
+    progress->header = commit->header;
     progress->commit_sectors_max = sectors_allowed(ring, &progress->header);
     progress->awaited = progress->released = commit->shards;
     ring->file_sectors = commit->file_sectors;

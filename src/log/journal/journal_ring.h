@@ -6,7 +6,10 @@
  * submits small commits to the kernel instead, each as one durable write.
  *
  * A journal that is created under load starts with a part of its ring. Commits append empty sectors
- * a little ahead of their own, and the commit after that sync puts the new size in the header.
+ * a little ahead of their own, and the commit after that sync puts the new size in the header. That
+ * writes each byte once more, so the ring grows only to a *target* that suits the number of its
+ * segments, and then wraps. If the target rises after that, the header gets the new size in a lap
+ * in which all entries have the same place in both rings.
  *
  * A checkpoint begins between two commits and covers all entries so far. Each shard that has
  * entries flushes their segments and reports it. The next commit then moves the start in the header
@@ -69,7 +72,8 @@ struct journal_progress {
     const char *failed_action; /* and "write", "sync", or NULL if a shard has failed. */
 
     struct journal_header header; /* As it is on disk. */
-    uint64_t full_sectors;        /* The ring grows to this size, and does not wrap before. */
+    uint64_t full_sectors;        /* The ring's largest size. */
+    uint64_t target_sectors;      /* It grows to this size: `full_sectors` over a power of two. */
     uint32_t commit_sectors_max;  /* Of the next commit. */
     uint32_t filling_bytes;       /* The payload of the next commit so far. */
     uint64_t head;                /* The position of the next commit. */
@@ -147,6 +151,19 @@ struct journal_ring {
 static inline journal_shards journal_member_bit(const struct journal_member *member)
 {
     return UINT64_C(1) << member->shard;
+}
+
+/* Such a ring does not wrap before it has reached its target. */
+static inline bool journal_is_growing(const struct journal_progress *progress)
+{
+    return progress->header.ring_sectors < progress->target_sectors &&
+           progress->head <= progress->header.ring_sectors;
+}
+
+/* How many sectors the entries may take before a checkpoint must have freed some. */
+static inline uint64_t journal_capacity_sectors(const struct journal_progress *progress)
+{
+    return journal_is_growing(progress) ? progress->target_sectors : progress->header.ring_sectors;
 }
 
 /* ---- opening and closing --------------------------------------------------------------------- */
@@ -242,6 +259,9 @@ MUST_USE int journal_ring_commit(struct journal_ring *ring, struct io *io);
 
 /* Ask for a checkpoint that covers all entries so far. HURRIED also applies to the running one. */
 void journal_ring_request_checkpoint(struct journal_member *member, enum journal_urgency urgency);
+
+/* A checkpoint syncs about so many segments of all shards. That may raise the target. */
+void journal_ring_suit(struct journal_member *member, uint64_t segments);
 
 /* Make the running checkpoint, if any, HURRIED. */
 void journal_ring_hurry(struct journal_member *member);
