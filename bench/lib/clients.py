@@ -2,11 +2,13 @@
 The rows for the cloud disk need root, FUSE and up to 16 GiB of memory."""
 import argparse
 import contextlib
+import mmap
 import os
 import statistics
 import tempfile
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
@@ -30,7 +32,9 @@ from workloads import PROGRAMS, Load
 SERVERS = ["default", "replicated", "kafka"]
 HEADER = ["Figure", "Dohle default", "Limit set by syncs", "Dohle `replicated`", "Kafka default", "Ratio of defaults"]
 IN_FLIGHT = 5  # The producer's max.in.flight.requests.per.connection.
+BATCH_BYTES = 16 << 10  # Its batch.size.
 SYNC_SAMPLES = 200
+PAGE_BYTES, LARGE_BYTES, WRITERS, LARGE_SAMPLES = 4096, 1 << 20, 16, 8
 
 
 @dataclass(frozen=True)
@@ -40,12 +44,19 @@ class Row:
     per_sync: int = 0  # The most operations that one sync can cover. 0: syncs do not bound it.
     is_latency: bool = False  # In ms. Otherwise it is a rate.
     on_cloud_disk: bool = False
-    dohle_warmup_s: float = 0  # If Dohle needs more than a round, because its journal grows meanwhile.
+    request_bytes: int = 0  # Of a producer, which has IN_FLIGHT requests.
+
+
+@dataclass(frozen=True)
+class Disk:
+    latency_s: float  # Of a durable overwrite of one page.
+    operation_s: float  # For each of many such writes in flight.
+    byte_s: float
 
 
 def producer(partitions: int) -> Row:
     title = f"Producer tool, {partitions} partition{'s' * (partitions > 1)}, records/s"
-    return Row(title, partial(producer_tool, partitions=partitions), IN_FLIGHT * partitions * RECORDS_PER_BATCH)
+    return Row(title, partial(producer_tool, partitions=partitions), IN_FLIGHT * partitions * RECORDS_PER_BATCH, request_bytes=partitions * BATCH_BYTES)
 
 
 ROWS = {
@@ -58,21 +69,43 @@ ROWS = {
     "latency": Row("End-to-end latency tool, mean, ms", latency_tool, 1, is_latency=True),
     "timestamps": Row("`offsetsForTimes`, lookups/s", partial(java_consumer, command="look-up")),
     "cold": Row("A producer beside a cold read, p99, ms", beside_cold_read, 1, is_latency=True),
-    "cloud-produce": replace(producer(1), title="Cloud disk: producer tool, 1 partition, records/s", on_cloud_disk=True, dohle_warmup_s=20),
+    "cloud-produce": replace(producer(1), title="Cloud disk: producer tool, 1 partition, records/s", on_cloud_disk=True),
+    "cloud-produce-6": replace(producer(6), title="Cloud disk: producer tool, 6 partitions, records/s", on_cloud_disk=True),
     "cloud-seeks": Row("Cloud disk: eight readers at random offsets, fetches/s", cold_seeks, on_cloud_disk=True),
 }
 
 
-def sync_s(directory: Path) -> float:
-    """The median time to append a page to a file and sync it."""
-    def timed() -> float:
-        page, started = os.urandom(4096), time.monotonic()
-        file.write(page)
-        os.fdatasync(file.fileno())
+def measure_disk(directory: Path) -> Disk:
+    """With durable overwrites past the page cache, as the journal's commits are."""
+    def timed(writer: int, size_bytes: int) -> float:
+        started = time.monotonic()
+        os.pwrite(descriptor, memoryview(aligned)[:size_bytes], writer * LARGE_BYTES)
         return time.monotonic() - started
 
-    with tempfile.TemporaryFile(dir=directory, buffering=0) as file:
-        return statistics.median(timed() for _ in range(SYNC_SAMPLES))
+    def side_by_side_s(size_bytes: int, samples: int) -> float:
+        started = time.monotonic()
+        list(pool.map(lambda writer: [timed(writer, size_bytes) for _ in range(samples)], range(WRITERS)))
+        return (time.monotonic() - started) / (WRITERS * samples)
+
+    aligned = mmap.mmap(-1, LARGE_BYTES)
+    aligned.write(os.urandom(LARGE_BYTES))
+    with tempfile.NamedTemporaryFile(dir=directory) as file, ThreadPoolExecutor(WRITERS) as pool:
+        descriptor = os.open(file.name, os.O_WRONLY | os.O_DIRECT | os.O_DSYNC)
+        try:
+            side_by_side_s(LARGE_BYTES, 1)
+            return Disk(statistics.median(timed(0, PAGE_BYTES) for _ in range(SYNC_SAMPLES)), side_by_side_s(PAGE_BYTES, SYNC_SAMPLES),
+                        side_by_side_s(LARGE_BYTES, LARGE_SAMPLES) / LARGE_BYTES)
+        finally:
+            os.close(descriptor)
+
+
+def limit(row: Row, disk: Disk) -> float:
+    """A producer's request takes one operation in the journal, and its bytes are written again to the segments."""
+    round_s = disk.latency_s
+    if row.request_bytes:
+        transfer_s = row.request_bytes * disk.byte_s
+        round_s = max(round_s, IN_FLIGHT * (max(disk.operation_s, transfer_s) + transfer_s))
+    return round_s * 1000 if row.is_latency else row.per_sync / round_s
 
 
 def with_cost(run_round: warmup.Round, server: Server, seconds: float) -> warmup.Figures:
@@ -92,8 +125,6 @@ def measure(row: Row, running: dict[str, Server], options: argparse.Namespace) -
             meter = cpu.Meter(server.pids, [tools().process.pid, *CLIENT.pids])
             rounds[name] = partial(warmup.metered, run_round, meter)
             limit_s = options.warmup if name == "kafka" or not history else options.seconds
-            if name != "kafka" and row.dohle_warmup_s and not options.small:
-                run_round(row.dohle_warmup_s)
             history[name] = warmup.warm_up(rounds[name], meter.compilers, warmup.Plan(limit_s / 4, limit_s, 0, 0, warmup_round_s=options.seconds))
         results: dict[str, list[warmup.Figures]] = {name: [] for name in running}
         for name in options.rounds * list(running):
@@ -104,11 +135,11 @@ def measure(row: Row, running: dict[str, Server], options: argparse.Namespace) -
     return {name: (statistics.median(figures["value"] for figures in result), warmup.stayed_warm(history[name], result)) for name, result in results.items()}
 
 
-def cells(row: Row, results: dict[str, tuple[float, bool]], one_sync_s: float) -> list[str]:
+def cells(row: Row, results: dict[str, tuple[float, bool]], disk: Disk) -> list[str]:
     def cell(name: str) -> str:
         return tables.number(results[name][0]) + " †" * (not results[name][1]) if name in results else ""
 
-    bound = tables.number(one_sync_s * 1000 if row.is_latency else row.per_sync / one_sync_s) if row.per_sync else ""
+    bound = tables.number(limit(row, disk)) if row.per_sync else ""
     ratio = ""
     if {"default", "kafka"} <= set(results):
         ratio = tables.number((results["default"][0] / results["kafka"][0]) ** (-1 if row.is_latency else 1), 2)
@@ -169,6 +200,6 @@ def main(words: list[str]) -> int:
                 loop_devices.make_mounts_private()
             with started(options, on_cloud_disk) as running:
                 for row in rows:
-                    one_sync_s = sync_s(next(iter(running.values())).directory.parent)
-                    section.add([row.title], cells(row, measure(row, running, options), one_sync_s))
+                    disk = measure_disk(next(iter(running.values())).directory.parent)
+                    section.add([row.title], cells(row, measure(row, running, options), disk))
     return 0
