@@ -139,6 +139,7 @@ WORKLOADS = {
     }, ("default",), OWN_NODES, rounds=1, warmup_s=0),
     "produce-1m-read": Workload("1 MB batches with two readers", partial(produce_with_readers, readers=2, records=950, size=1024, rate=120), {},
                                 ("floor",), floor_syncs=True),
+    "replication-producer": Workload("Three nodes, one Java producer", java_workloads.default_producer, {}, DOHLE, Setup(3), java=True),
 }
 PUBLISHED = [name for name, workload in WORKLOADS.items() if workload.rows]
 SHORT = [name for name in PUBLISHED if WORKLOADS[name].setup == ONE_NODE or name in ("start", "produce-1m")]

@@ -2,6 +2,7 @@
 import subprocess
 import threading
 import time
+from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, nullcontext
@@ -9,14 +10,18 @@ from pathlib import Path
 
 import cpu
 import kafka
+from node_http import metrics
 from nodes import Cluster, write_properties
 from servers import KEEP_COMPILER_THREADS, Server, Settings, memory_mib
 from warmup import Figures, Round
 from workloads import rates, read_result, throughput
 
-RECORD_BYTES = 1024
+RECORD_BYTES, PRODUCE_RECORD_BYTES = 1024, 1000  # As in Load.java.
 GROUP_RESOURCE = 32
 WRITE_BACK_PAUSE_S = 0.5
+CLIENT_WARMUP_S = 15  # Otherwise the first server would share the cores with the client's JIT compiler.
+COUNTED = {"produces": 'request_duration_seconds_count{api="Produce"}', "fetches": 'request_duration_seconds_count{api="Fetch"}',
+           "commits": "log_sync_duration_seconds_count", "journal_commits": "log_journal_commits_total"}
 
 
 class JavaClient:
@@ -107,4 +112,30 @@ def load(server: Server, *, mode: str, amount: int, partitions: int, batch_bytes
         CLIENT.run(mode, 0.05, amount)  # Waits until the clients have connected and joined their group.
         yield run_round
     if cluster.out_of_sync(mode):
+        raise RuntimeError("a replica left the ISR")
+
+
+@contextmanager
+def default_producer(server: Server) -> Iterator[Round]:
+    """One producer without a rate limit, and a partition for each node. The counts are those of all nodes, for one Produce request."""
+    def counts() -> Counter[str]:
+        total: Counter[str] = Counter()
+        for values in map(metrics, cluster.nodes):
+            total.update({name: int(values.get(series, 0)) for name, series in COUNTED.items()})
+        return total
+
+    def run_round(seconds: float) -> Figures:
+        before, before_s = counts(), cpu.process_s(server.pids)
+        result = CLIENT.run("produce", seconds, 1)
+        cpu_s, added = cpu.process_s(server.pids) - before_s, counts() - before
+        return {**rates(result["count"], result["count"] * PRODUCE_RECORD_BYTES, result["seconds"], cpu_s),
+                **{name: added[name] / added["produces"] for name in COUNTED if name != "produces"}}
+
+    cluster, is_cold = server.cluster, CLIENT.process is None
+    cluster.create_topic("produce", len(cluster.nodes), len(cluster.nodes))
+    with CLIENT.connected(cluster, "produce"):
+        if is_cold and not server.small:
+            CLIENT.run("produce", CLIENT_WARMUP_S, 1)
+        yield run_round
+    if cluster.out_of_sync("produce"):
         raise RuntimeError("a replica left the ISR")
