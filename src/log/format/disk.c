@@ -11,9 +11,11 @@
 struct disk_path disk_join(const char *folder, const char *name)
 {
     struct disk_path path;
-    int length = snprintf(path.text, sizeof(path.text), "%s/%s", folder, name);
-    assert(length > 0);
-    assert((size_t)length < sizeof(path.text));
+    size_t folder_bytes = strlen(folder), name_bytes = strlen(name);
+    assert(folder_bytes + 1 + name_bytes < sizeof(path.text));
+    memcpy(path.text, folder, folder_bytes);
+    path.text[folder_bytes] = '/';
+    memcpy(path.text + folder_bytes + 1, name, name_bytes + 1);
     return path;
 }
 

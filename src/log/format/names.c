@@ -117,9 +117,12 @@ struct dir_name_text names_with_suffix(struct view topic,
 struct segment_name names_segment_file(int64_t base, const char *suffix)
 {
     struct segment_name name;
-    int length = snprintf(name.text, sizeof(name.text), "%020lld%s", (long long)base, suffix);
-    assert(length > 20);
-    assert((size_t)length < sizeof(name.text));
+    size_t suffix_bytes = strlen(suffix);
+    assert(suffix_bytes > 0 && 20 + suffix_bytes < sizeof(name.text));
+    uint64_t rest = (uint64_t)base;
+    for (uint32_t i = 20; i-- > 0; rest /= 10)
+        name.text[i] = (char)('0' + rest % 10);
+    memcpy(name.text + 20, suffix, suffix_bytes + 1);
     return name;
 }
 
