@@ -126,8 +126,7 @@ static bool producer_sound(const struct batch_header *header)
 /* What validation finds out about all records together. */
 struct records_seen {
     int32_t count;
-    int64_t max_timestamp_ms;
-    bool negative; /* A timestamp below -1. */
+    int64_t min_timestamp_ms, max_timestamp_ms;
 };
 
 /* The next record. False: there is none, or the structure does not hold. */
@@ -147,7 +146,7 @@ static bool check_next(struct record_iter *iter,
         return true;
     }
     seen->max_timestamp_ms = MAX(seen->max_timestamp_ms, record.timestamp_ms);
-    seen->negative |= record.timestamp_ms < BATCH_NO_TIMESTAMP;
+    seen->min_timestamp_ms = MIN(seen->min_timestamp_ms, record.timestamp_ms);
     return true;
 }
 
@@ -159,7 +158,7 @@ static enum record_fault check_records(struct compress_work *work,
                                        struct batch_verdict *verdict)
 {
     const struct batch_header *header = &verdict->header;
-    struct records_seen seen = {0, BATCH_NO_TIMESTAMP, false};
+    struct records_seen seen = {0, INT64_MAX, BATCH_NO_TIMESTAMP};
     struct record_iter iter;
 
     record_iter_begin(&iter, work, header, batch);
@@ -171,6 +170,7 @@ static enum record_fault check_records(struct compress_work *work,
             record_run_take(&iter, &run);
             seen.count += run.count;
             seen.max_timestamp_ms = MAX(seen.max_timestamp_ms, run.max_timestamp_ms);
+            seen.min_timestamp_ms = MIN(seen.min_timestamp_ms, run.min_timestamp_ms);
         } else {
             singly = MAX(run.count, 1);
         }
@@ -181,9 +181,11 @@ static enum record_fault check_records(struct compress_work *work,
     if (structure != RECORD_OK) return structure;
 
     verdict->max_timestamp_ms = seen.max_timestamp_ms;
+    verdict->has_one_timestamp = seen.min_timestamp_ms == seen.max_timestamp_ms;
     if (verdict->fault != RECORD_OK) return RECORD_OK;
     if (verdict->rebuild && !producer_sound(header)) verdict->fault = RECORD_PRODUCER;
-    if (verdict->rebuild && seen.negative) verdict->fault = RECORD_TIME_VALUE;
+    if (verdict->rebuild && seen.min_timestamp_ms < BATCH_NO_TIMESTAMP)
+        verdict->fault = RECORD_TIME_VALUE;
     return RECORD_OK;
 }
 

@@ -50,6 +50,7 @@ struct batch_verdict {
     uint32_t size_bytes;        /* Of the batch; what is behind it is to be dropped. */
     /* RECORD_OK: what to store. */
     bool append_time;
+    bool has_one_timestamp; /* All records are known to have the same. */
     int64_t max_timestamp_ms;
     bool rebuild; /* Call batch_recompress to `codec`. */
     enum codec codec;

@@ -8,6 +8,7 @@
 #include "broker/tier/tier_read.h"
 #include "core/record_times.h"
 #include "gen/tags/record_times.h"
+#include "log/log_peek.h"
 #include "record/batch.h"
 
 /* A group that keeps up has moved on by the next lookup, and its records are in the page cache. */
@@ -38,6 +39,7 @@ struct reached {
     struct log_range range;
     struct tier_range remote;
     struct batch_header header;
+    struct view bytes; /* Null: it is only in the range's file. */
 };
 
 struct list_times *list_times_new(struct request *request,
@@ -60,12 +62,24 @@ static bool take_header(void *out, const struct batch_header *header)
     return false;
 }
 
-static int read_header(struct log *log, struct reached *batch)
+/* With LOG_OK, the range is empty or the header is set. */
+static int reach(struct replica *replica,
+                 const struct log_read *read,
+                 uint8_t room[static LOG_PEEK_BYTES],
+                 struct reached *batch)
 {
+    batch->bytes = log_peek_batch(replica->log, read->offset, room, &batch->header);
+    if (!batch->bytes.null) {
+        batch->range.size_bytes = batch->bytes.size;
+        batch->range.offset_next = batch_last_offset(&batch->header) + 1;
+        return LOG_OK;
+    }
+    int result = tier_read_for_lookup(replica, read, &batch->range, &batch->remote);
+    if (result != LOG_OK || batch->range.size_bytes == 0) return result;
     if (batch->remote.data.buf == NULL)
-        return log_range_walk(log, &batch->range, take_header, &batch->header);
-    return batch_header_load(batch->remote.data.bytes, &batch->header) == RECORD_OK ? LOG_OK
-                                                                                    : LOG_E_DAMAGED;
+        return log_range_walk(replica->log, &batch->range, take_header, &batch->header);
+    batch->bytes = batch->remote.data.bytes;
+    return batch_header_load(batch->bytes, &batch->header) == RECORD_OK ? LOG_OK : LOG_E_DAMAGED;
 }
 
 /* LOG_NOT_FOUND: the batch is aborted. */
@@ -97,11 +111,11 @@ static int decode(struct list_times *list, struct node *node, const struct reach
 {
     const struct batch_header *header = &batch->header;
     uint32_t size_bytes = batch_size(header);
-    struct view bytes = batch->remote.data.bytes;
+    struct view bytes = batch->bytes;
     uint8_t *copy = NULL;
     list->found.timestamp_ms = header->max_timestamp;
     if (size_bytes > DECODED_BYTES_MAX) return LOG_OK;
-    if (batch->remote.data.buf == NULL) {
+    if (bytes.null) {
         copy = mem_get(node->mem, size_bytes);
         if (copy == NULL) return LOG_E_MEMORY;
         list->is_estimate = io_disk_read_cached(node->io, batch->range.file, copy, size_bytes,
@@ -158,9 +172,10 @@ static int search(struct list_times *list, const struct replica_item *item)
     struct reached batch = {0};
     struct log_read read = {list->found.offset, log_high_watermark(replica->log), .min_one = true};
     if (read.offset >= read.offset_end) return LOG_OK;
-    int result = tier_read_for_lookup(replica, &read, &batch.range, &batch.remote);
+    uint8_t room[LOG_PEEK_BYTES];
+    bool opens_file = log_peek_opens_file(replica->log, read.offset);
+    int result = reach(replica, &read, room, &batch);
     uint32_t size_bytes = batch.range.size_bytes;
-    if (result == LOG_OK && size_bytes > 0) result = read_header(replica->log, &batch);
     if (result == LOG_OK) result = size_bytes > 0 ? examine(list, item, &batch) : LOG_NOT_FOUND;
     if (result == LOG_NOT_FOUND) {
         int64_t next = size_bytes > 0 ? batch_last_offset(&batch.header) + 1 : read.offset_end;
@@ -171,6 +186,7 @@ static int search(struct list_times *list, const struct replica_item *item)
     }
     log_range_release(&batch.range);
     tier_read_release(replica->node, &batch.remote, size_bytes);
+    if (opens_file && result != LOG_LATER) log_peek_demote_file(replica->log, read.offset);
     slice_spend(replica->node->shard, BATCH_UNITS + size_bytes / BYTES_PER_UNIT);
     return result;
 }
@@ -191,6 +207,22 @@ static bool is_worth_keeping(const struct list_times *list, const struct replica
            (timestamp_ms < wall_ms - RECENT_MS || timestamp_ms > wall_ms + RECENT_MS);
 }
 
+/* Without a timestamp, the result is where the search must begin. */
+static struct time_found recall(const struct replica *replica, int64_t offset)
+{
+    struct time_found found = {.offset = MAX(offset, log_start(replica->log))};
+    if (found.offset < log_high_watermark(replica->log) &&
+        log_peek_timestamp(replica->log, found.offset, &found.timestamp_ms))
+        return found;
+    if (time_cache_get(replica, offset, &found)) return found;
+    return (struct time_found){offset, RECORD_TIME_NONE, false};
+}
+
+int64_t list_times_recall(const struct replica *replica, int64_t offset)
+{
+    return recall(replica, offset).timestamp_ms;
+}
+
 enum replica_step list_times_step(struct list_times *list,
                                   struct replica_item *item,
                                   struct view *out_tags)
@@ -207,8 +239,7 @@ enum replica_step list_times_step(struct list_times *list,
         list->offset = wanted.offset;
         list->searching = true;
         list->skipped = list->is_estimate = false;
-        if (!time_cache_get(replica, list->offset, &list->found))
-            list->found = (struct time_found){list->offset, RECORD_TIME_NONE, false};
+        list->found = recall(replica, list->offset);
         if (list->found.timestamp_ms != RECORD_TIME_NONE)
             return finish(list, list->found.timestamp_ms);
     }

@@ -12,6 +12,7 @@
 #include "log/partition/loss/damage.h"
 #include "log/partition/loss/lost_offsets.h"
 #include "log/partition/partition_dir.h"
+#include "log/partition/peek.h"
 #include "log/partition/producers_promoted.h"
 #include "log/partition/roll.h"
 #include "log/partition/segment_list.h"
@@ -33,6 +34,7 @@ struct append {
     int64_t offset_first;
     int64_t offset_last;      /* Of the last batch. */
     int64_t max_timestamp_ms; /* Over all of them. */
+    bool has_one_timestamp;
     bool append_time;
     bool keeps_offsets;
 };
@@ -129,6 +131,7 @@ static int append_check_prepared(struct append *append,
     append->offset_first = log->end;
     append->offset_last = log->end + verdict->header.last_offset_delta;
     append->append_time = verdict->append_time;
+    append->has_one_timestamp = verdict->has_one_timestamp;
     append->max_timestamp_ms =
         verdict->append_time ? append->in->wall_ms : verdict->max_timestamp_ms;
     return LOG_OK;
@@ -381,6 +384,7 @@ static void append_apply(struct append *append, struct log_write *write)
                                 io_now_ms(log->logs->io) + LOG_HINT_TRUST_MS,
                                 0};
         log_hint_add(log, &hint);
+        log_peek_note_append(log, &header, append->has_one_timestamp);
     }
     active->size_bytes += append->size_bytes;
     active->modified_wall_ms = io_wall_ms(log->logs->io);

@@ -160,16 +160,16 @@ void segment_loader_init(struct index_loader *loader, struct segment *segment)
 
 void log_hint_add(struct log *log, const struct log_hint *hint)
 {
-    if (log->hints == NULL) log->hints = mem_get(log->logs->mem, LOG_HINTS * sizeof(log->hints[0]));
+    if (log->hints == NULL) log->hints = mem_get(log->logs->mem, sizeof(struct log_hints));
     if (log->hints == NULL) return; /* Reads then use the index. */
     log->hints[log->hint_next] = *hint;
+    *log_hint_time(log, log->hint_next) = (struct log_hint_time){0};
     log->hint_next = (log->hint_next + 1) % LOG_HINTS;
 }
 
 void log_hints_drop(struct log *log, const struct segment *segment)
 {
-    if (segment == NULL)
-        log->hints = mem_put(log->logs->mem, log->hints, LOG_HINTS * sizeof(log->hints[0]));
+    if (segment == NULL) log->hints = mem_put(log->logs->mem, log->hints, sizeof(struct log_hints));
     for (uint32_t i = 0; i < log_hint_count(log); i++)
         if (log->hints[i].segment == segment) log->hints[i] = (struct log_hint){0};
 }

@@ -23,6 +23,24 @@ static inline uint32_t log_hint_count(const struct log *log)
     return log->hints == NULL ? 0 : LOG_HINTS;
 }
 
+/* The timestamp of a hinted batch's first record, if an append has left the hint (peek.h). */
+struct log_hint_time {
+    uint64_t timestamp_ms : 62;
+    uint64_t is_known     : 1;
+    uint64_t is_of_all    : 1; /* The batch's other records have it too. */
+};
+
+/* What log->hints points to. The times are apart, because reads search the hints without them. */
+struct log_hints {
+    struct log_hint hints[LOG_HINTS];
+    struct log_hint_time times[LOG_HINTS];
+};
+
+static inline struct log_hint_time *log_hint_time(const struct log *log, uint32_t index)
+{
+    return &((struct log_hints *)log->hints)->times[index];
+}
+
 /* The index of the last segment whose base is at most `offset`; UINT32_MAX: none. O(log n). */
 uint32_t log_segment_floor(const struct log *log, int64_t offset);
 
