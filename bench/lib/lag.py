@@ -1,7 +1,7 @@
 """The time of the commands and of a scrape that report lag in seconds, when every group is behind in every partition of its topic.
 
 In the first phase the groups are stuck at old records. In the second they commit new offsets before each measurement, so that the node
-has to read every record's timestamp. Exits with 1 if a median misses its target, or if a scrape of stuck groups reads the logs.
+has to look up every record's timestamp. Exits with 1 if a median misses its target, or if a scrape of stuck groups reads the logs.
 """
 import argparse
 import json

@@ -95,7 +95,7 @@ enum scrape_status scrape_step(struct scrape *scrape, struct shard *shard)
 {
     /* Each runs on every shard before the next starts: groups need all local high watermarks. */
     static bool (*const phases[])(struct scrape *) = {
-        scrape_totals, scrape_traffic, scrape_replicas, scrape_groups, scrape_shares};
+        scrape_totals, scrape_traffic, scrape_replicas, scrape_groups, scrape_times, scrape_shares};
     enum scrape_status status = SCRAPE_MORE;
     assert(shard->index == scrape->shard && !scrape->done);
     scrape->node = node_of(shard);

@@ -35,6 +35,8 @@ struct scrape_topic {
     bool tiered;                     /* This broker leads a tiered partition of it. */
     struct scrape_partition *wanted; /* Those whose leader is still to be asked. */
     struct scrape_topic *next_wanted;
+    struct scrape_partition **by_index; /* Those that groups have used; it saves their lookups. */
+    int32_t by_index_count;
 };
 
 struct scrape_partition {
@@ -44,8 +46,10 @@ struct scrape_partition {
     bool counted, size_known;
     bool at_min_isr, under_min_isr; /* As in Kafka, these three are 0 */
     uint16_t replica_count;         /* unless this broker leads it. */
+    uint32_t shard; /* That of its replica, if this node knows the high watermark. */
     uint64_t size_bytes;
     int64_t high_watermark, log_start;     /* -1: unknown. */
+    int64_t recalled_offset, recalled_ms;  /* The last list_times_recall(), which set log_start. */
     struct scrape_commit *commits;         /* Those that may be behind, */
     struct view times;                     /* and the leader's RecordTimes for them. */
     const struct scrape_group *last_group; /* A sweep may visit an offset twice. */
@@ -62,6 +66,7 @@ struct scrape_group {
     struct map_node node;       /* The key is the id. */
     struct scrape_state *state; /* NULL: another node coordinates it. */
     uint32_t members;
+    uint32_t rank; /* In the order of the ids; set for printing. */
     struct scrape_group *next_unread;
 };
 
@@ -70,6 +75,7 @@ struct scrape_lag {
     struct scrape_group *group;
     struct scrape_topic *topic;
     int64_t records, expired, age_ms;
+    int64_t oldest_ms;    /* The timestamp from which the age is computed at the end. */
     uint32_t uncommitted; /* Partitions. */
     bool has_commit, unknown, age_unknown;
 };
@@ -127,6 +133,9 @@ struct scrape {
     struct scrape_group *unread;      /* Groups of this shard whose offsets are still to be read. */
     struct scrape_lag *last_lag;      /* Of the last offset that this step has read, */
     const struct image_topic *last_topic; /* and its topic. */
+
+    /* The partitions with `commits` that each shard leads, until scrape_times() has seen them. */
+    struct scrape_partition *lagging_on[NET_SHARDS_MAX];
 
     /* ListOffsets requests; for the first shard. */
     bool with_lag;
@@ -196,6 +205,10 @@ struct scrape_partition *scrape_partition_in(struct scrape *scrape,
                                              struct scrape_topic *owner,
                                              int32_t index);
 
+/* The partition's replica on the current shard. NULL: there is none, or it has no log. */
+const struct replica *scrape_replica(const struct scrape *scrape,
+                                     const struct scrape_partition *partition);
+
 /* Continue the sweep of a map, or start one; the context of `visit` is the scrape. True: it ended.
  */
 bool scrape_sweep(struct scrape *scrape,
@@ -207,6 +220,7 @@ bool scrape_totals(struct scrape *scrape);
 bool scrape_traffic(struct scrape *scrape);
 bool scrape_replicas(struct scrape *scrape);
 bool scrape_groups(struct scrape *scrape);
+bool scrape_times(struct scrape *scrape);  /* Completes the lag that needs no ListOffsets. */
 bool scrape_shares(struct scrape *scrape); /* One step, O(loaded share partitions). */
 
 /* The last phase, on the first shard: ask the leaders for what the lag needs. */

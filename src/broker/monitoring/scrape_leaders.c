@@ -1,8 +1,9 @@
 /* scrape_leaders.c - the ListOffsets requests that consumer lag needs.
  *
  * The first round gets the high watermarks that this node does not have. The second gets the log
- * start offsets of the partitions in which a group is behind, and the timestamps of the next
- * records. A leader that does not know RecordTimes, such as Kafka, returns only the former. */
+ * start offsets and the timestamps of the next records, for the commits that are behind and that
+ * scrape_times() has left. A leader that does not know RecordTimes, such as Kafka, returns only the
+ * former. */
 #include "broker/monitoring/scrape_inside.h"
 #include "broker/shard/rpc.h"
 #include "core/record_times.h"

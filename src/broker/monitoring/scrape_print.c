@@ -5,6 +5,7 @@
 
 #include "broker/monitoring/scrape_inside.h"
 
+#include "text/out_integer.h"
 #include "text/prometheus.h"
 
 #define GROUPS_MAX        2000u
@@ -85,6 +86,15 @@ static void put_event_loops(const struct scrape *scrape, struct out *out)
         out_format(out, "%s{shard=\"%u\"} %.3f\n", name, i, (double)scrape->busy_ms[i] / 1e3);
 }
 
+static bool needs_no_escape(struct view value)
+{
+    for (uint32_t i = 0; i < value.size; i++) {
+        uint8_t c = value.data[i];
+        if (c < ' ' || c > '~' || c == '"' || c == '\\') return false;
+    }
+    return true;
+}
+
 /* Start a series. A value that is long, not UTF-8 or has control characters is shortened to ASCII
  * and gets a hash, so that it neither breaks the scrape nor merges with another. */
 static void put_series(struct out *out,
@@ -93,10 +103,18 @@ static void put_series(struct out *out,
                        struct view value,
                        uint32_t max_bytes)
 {
+    out_text(out, name);
+    out_char(out, '{');
+    out_text(out, label);
+    out_text(out, "=\"");
+    if (value.size <= max_bytes && needs_no_escape(value)) {
+        out_view(out, value);
+        out_char(out, '"');
+        return;
+    }
     bool exact = value.size <= max_bytes && out_is_utf8(value);
     for (uint32_t i = 0; exact && i < value.size; i++)
         exact = value.data[i] >= ' ';
-    out_format(out, "%s{%s=\"", name, label);
     for (uint32_t i = 0; i < MIN(value.size, max_bytes); i++) {
         uint8_t c = value.data[i];
         if (c == '"' || c == '\\') out_char(out, '\\');
@@ -104,6 +122,14 @@ static void put_series(struct out *out,
     }
     if (!exact) out_format(out, "~%016" PRIx64, map_hash(0, value));
     out_char(out, '"');
+}
+
+/* End a series that put_series() has started. */
+static void put_count(struct out *out, uint64_t count)
+{
+    out_text(out, "} ");
+    out_unsigned(out, count);
+    out_char(out, '\n');
 }
 
 /* ---- selection ------------------------------------------------------------------------------- */
@@ -147,12 +173,27 @@ struct scrape_selection scrape_select(struct scrape *scrape,
     return select_entries(scrape, map, (struct selector){eligible, by_key, max});
 }
 
+/* Sorting the lags then compares no group ids. */
+static void rank_groups(struct scrape *scrape)
+{
+    if (scrape->lags.count + scrape->share_lags.count == 0) return;
+    struct scrape_group **groups =
+        arena_take(&scrape->arena, scrape->groups.count * sizeof(*groups));
+    uint32_t count = 0;
+    if (groups == NULL) return;
+    map_foreach (entry, &scrape->groups)
+        groups[count++] = container_of(entry, struct scrape_group, node);
+    qsort(groups, count, sizeof(*groups), by_key);
+    for (uint32_t i = 0; i < count; i++)
+        groups[i]->rank = i;
+}
+
 static int by_lag(const void *a, const void *b)
 {
     const struct scrape_lag *left = *(const void *const *)a, *right = *(const void *const *)b;
     if (left->records != right->records) return left->records > right->records ? -1 : 1;
-    int order = view_compare(left->group->node.key, right->group->node.key);
-    return order != 0 ? order : view_compare(left->topic->node.key, right->topic->node.key);
+    if (left->group != right->group) return left->group->rank < right->group->rank ? -1 : 1;
+    return view_compare(left->topic->node.key, right->topic->node.key);
 }
 
 static int by_age(const void *a, const void *b)
@@ -226,7 +267,7 @@ static void put_topics(struct scrape *scrape, const struct map *map, struct out 
                 continue;
             if (metrics[m] == COLLECTED_TOPIC_SCHEMA_REFUSALS && values[m] == 0) continue;
             put_series(out, name, "topic", topic->node.key, TOPIC_NAME_MAX);
-            out_format(out, "} %" PRIu64 "\n", values[m]);
+            put_count(out, values[m]);
         }
     }
 }
@@ -238,7 +279,7 @@ static void put_members(struct scrape *scrape, const struct map *map, struct out
     for (uint32_t i = 0; i < groups.count; i++) {
         const struct scrape_group *group = groups.entries[i];
         put_series(out, name, "group", group->node.key, GROUP_LABEL_BYTES);
-        out_format(out, "} %u\n", group->members);
+        put_count(out, group->members);
     }
 }
 
@@ -257,14 +298,16 @@ static void put_lags(struct scrape *scrape,
     for (uint32_t i = 0; i < lags.count; i++) {
         const struct scrape_lag *lag = lags.entries[i];
         put_series(out, name, "group", lag->group->node.key, GROUP_LABEL_BYTES);
-        broker_put_label(out, "topic", lag->topic->node.key);
+        out_text(out, ",topic=\"");
+        out_view(out, lag->topic->node.key); /* A topic's name needs no escapes. */
+        out_char(out, '"');
         if (metric == COLLECTED_GROUP_LAG_SECONDS)
             out_format(out, "} %" PRId64 ".%03d\n", lag->age_ms / 1000, (int)(lag->age_ms % 1000));
         else if (metric == COLLECTED_GROUP_UNCOMMITTED_PARTITIONS)
-            out_format(out, "} %u\n", lag->uncommitted);
+            put_count(out, lag->uncommitted);
         else
-            out_format(out, "} %" PRId64 "\n",
-                       metric == COLLECTED_GROUP_EXPIRED_RECORDS ? lag->expired : lag->records);
+            put_count(out, (uint64_t)(metric == COLLECTED_GROUP_EXPIRED_RECORDS ? lag->expired
+                                                                                : lag->records));
     }
 }
 
@@ -371,6 +414,7 @@ bool scrape_print(struct scrape *scrape, bool restricted, struct out *out)
     put_event_loops(scrape, out);
     put_topics(scrape, restricted ? NULL : &scrape->topics, out);
     put_members(scrape, restricted ? NULL : &scrape->groups, out);
+    if (!restricted) rank_groups(scrape);
     const struct map *lags = restricted ? NULL : &scrape->lags;
     put_lags(scrape, lags, COLLECTED_GROUP_LAG, out);
     put_lags(scrape, lags, COLLECTED_GROUP_LAG_SECONDS, out);

@@ -40,6 +40,7 @@ static void read_leader(struct scrape *scrape,
     int64_t end = log_high_watermark(replica->log);
     scrape_max(scrape, COLLECTED_LAST_STABLE_OFFSET_LAG_MAX,
                (double)(end - log_last_stable(replica->log)));
+    partition->shard = scrape->shard;
     /* A new leader's high watermark may be below its predecessor's. */
     if (!replica->replicated || end >= partition_leader_epoch_start(replica->state))
         partition->high_watermark = end;
@@ -69,17 +70,23 @@ static bool open_log(struct scrape *scrape, struct log *log, struct scrape_parti
     return true;
 }
 
+const struct replica *scrape_replica(const struct scrape *scrape,
+                                     const struct scrape_partition *partition)
+{
+    const struct image_topic *topic = image_topic(scrape->node->image, partition->topic->node.key);
+    const struct replica *replica =
+        topic == NULL ? NULL : replica_find(scrape->node, topic->id, partition->index);
+    return replica == NULL || replica->log == NULL ? NULL : replica;
+}
+
 /* True when all are read. Their topics may have been deleted meanwhile. */
 static bool read_opened(struct scrape *scrape)
 {
     bool patient = io_now_ms(scrape->node->io) < scrape->opening_until_ms;
     for (; scrape->opening != NULL; scrape->opening = scrape->opening->next_opening) {
         struct scrape_partition *partition = scrape->opening;
-        const struct image_topic *topic =
-            image_topic(scrape->node->image, partition->topic->node.key);
-        const struct replica *replica =
-            topic == NULL ? NULL : replica_find(scrape->node, topic->id, partition->index);
-        if (replica == NULL || replica->log == NULL) continue;
+        const struct replica *replica = scrape_replica(scrape, partition);
+        if (replica == NULL) continue;
         if (patient && !log_is_ready(replica->log) && log_failure(replica->log) == LOG_OK)
             return false;
         read_log(scrape, replica, partition);

@@ -20,3 +20,9 @@ struct group_scanned_offset {
 
 /* False: its topic was deleted. */
 MUST_USE bool group_scan_offset(struct map_node *entry, struct group_scanned_offset *out);
+
+/* Visit at once all offsets of a group for which that is true. Those of one topic are adjacent. */
+void group_scan_all_offsets(const struct groups *groups,
+                            struct view id,
+                            void (*visit)(void *context, const struct group_scanned_offset *offset),
+                            void *context);

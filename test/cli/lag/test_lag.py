@@ -1,5 +1,6 @@
 """Lag in seconds is the same in the commands, the console and the metrics, and within 2 s of the truth."""
 import json
+from pathlib import Path
 
 import lagging
 import pytest
@@ -12,6 +13,7 @@ from nodes import Cluster, wait_for
 from scrapes import commit, coordinator, expect, scrape
 from secured import Secured, acl
 from tier_stores import Folder
+from topic_client import produce_errors
 
 
 @pytest.fixture(scope="module")
@@ -23,6 +25,44 @@ def cluster():
 def test_stuck_slow_and_idle_consumers(cluster):
     lagging.stuck_slow_and_idle_consumers(cluster)
     assert scrape(cluster[1])["consumed_bytes_total"] == 0
+
+
+def test_new_and_old_batches_give_the_same_ages():
+    """A leader remembers the timestamps of its last appends. It reads other batches, from known positions or after a search."""
+    batches = [(9000, 9000, 9000), (7000, 8000, 7000), (6000, 5000)]  # The second has the same first and largest timestamp.
+    ages = {f"at-{offset}": age for offset, age in enumerate(sum(batches, ()))}
+    with Cluster(combined=["dohle"], settings={**SETTINGS, "dohle.shards": 8}) as cluster:
+        cluster.start()
+        for topic, later_batches in ("new", 0), ("old", 20):
+            cluster.create_topic(topic, 1, 1)
+            write(cluster, topic, *(aged(*batch) for batch in batches), *[aged(10)] * later_batches)
+            for offset, group in enumerate(ages):
+                commit(cluster, f"{topic}-{group}", {topic: [offset]})
+        expect_ages(cluster, {f"{topic}-{group}": age for topic in ("new", "old") for group, age in ages.items()}, (from_metrics, from_describe))
+
+
+def test_a_scrape_reads_no_batch_that_was_just_appended():
+    def read_calls(node):
+        return int(Path(f"/proc/{node.process.pid}/io").read_text().split("syscr:")[1].split()[0])
+    with Cluster(combined=["dohle"], settings={**SETTINGS, "dohle.shards": 1}) as cluster:
+        node = cluster.start()[1]
+        cluster.create_topic("wide", 200, 1)
+        assert produce_errors(node, "wide", aged(9000, 9000), range(200), version=8, TimeoutMs=30000) == [0] * 200
+        commit(cluster, "close", {"wide": [1] * 200})
+        before = read_calls(node)
+        expect_ages(cluster, {"close": 9000}, [from_metrics])
+        assert read_calls(node) - before < 200
+
+
+def test_a_group_with_more_offsets_than_a_step_reads():
+    with Cluster(combined=["dohle"], settings={**SETTINGS, "dohle.shards": 2}) as cluster:
+        node = cluster.start()[1]
+        cluster.create_topic("wide", 4200, 1)
+        for partition, age in (0, 7000), (2100, 9000), (4199, 8000):
+            write(cluster, "wide", aged(age), partition=partition)
+        commit(cluster, "large", {"wide": [0] * 4200})
+        expect_ages(cluster, {"large": 9000}, [from_metrics])
+        expect(node, {'group_lag{group="large",topic="wide"}': 3})
 
 
 def test_transactional_consumers(cluster):
