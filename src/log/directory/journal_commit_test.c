@@ -350,6 +350,27 @@ static void busy_segments_are_written_back_in_turns_without_a_sync(void **state)
     server_free(&server);
 }
 
+/* A default Java producer has five requests of 96 KiB in flight for six partitions. A commit that
+ * needs a job would reach the disk only after the write-back. */
+static void five_full_requests_share_one_submitted_commit(void **state)
+{
+    (void)state;
+    struct server server = server_new(1, 6, (struct logs_options){.journal_bytes = 16 * MIB});
+    sim_node_slow_disk(server.node, 0, 20);
+    server.logs[0]->directory->device->latency_us = 20000;
+    const struct log *last = server.logs[server.count - 1];
+    for (;;) {
+        assert_true(log_end_assigned(last) < 300);
+        if (last->directory->unwritten_bytes == 0 &&
+            log_end_assigned(last) - log_end_durable(last) < 5)
+            append_to_all(&server, 16000);
+        int64_t until_ms = logs_turn(server.rig->logs);
+        if (is_submitted(&server) && ring_of(&server)->commit.buffer.payload_bytes >= 480000) break;
+        (void)io_turn(server.rig->io, until_ms);
+    }
+    server_free(&server);
+}
+
 /* ---- the size of the ring -------------------------------------------------------------------- */
 
 enum { SMALL_RING_SECTORS = 16 * MIB / JOURNAL_SECTOR_BYTES, SECTOR_COMMIT_AT = 4 };
@@ -473,6 +494,7 @@ int main(void)
         cmocka_unit_test(a_small_node_or_journal_keeps_its_buffers_and_version),
         cmocka_unit_test(a_saturated_journal_is_bypassed_until_the_load_falls),
         cmocka_unit_test(busy_segments_are_written_back_in_turns_without_a_sync),
+        cmocka_unit_test(five_full_requests_share_one_submitted_commit),
         cmocka_unit_test(a_ring_grows_only_for_many_partitions_and_is_still_erased),
         cmocka_unit_test(a_crash_in_the_doubling_loses_nothing),
         cmocka_unit_test(replicated_syncs_early_only_ahead_of_a_roll),

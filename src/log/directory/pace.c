@@ -8,7 +8,7 @@
 #define GATHER_BYTES (UINT64_C(64) * 1024)
 
 /* A commit of this size keeps even a cloud disk busy while the next one fills. */
-#define WORTH_A_SYNC_BYTES (UINT64_C(256) * 1024)
+#define WORTH_A_SYNC_BYTES (UINT64_C(512) * 1024)
 
 #define FEED_WAIT_MAX_MS 20
 #define GATHER_MAX_US    900

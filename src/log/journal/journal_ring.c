@@ -14,7 +14,7 @@
 
 /* The checksums of a larger commit would delay the event loop, and a job adds little to its cost.
  */
-#define SUBMITTED_BYTES_MAX (256U * 1024U)
+#define SUBMITTED_BYTES_MAX (512U * 1024U)
 
 /* A commit erases so much, because acknowledgements wait for it. If slow syncs make that last too
  * long, it erases a part of the ring instead. */
