@@ -272,12 +272,12 @@ const struct excuse_row excuse_table[EXCUSES] = {
         .effect = elect_leader},
 
     /* Flipped bits and lost sectors. */
-    [EXCUSE_CLIENT_CHECKS_CRC] = {
-        "client-checks-crc", EXCUSE_RELAXED, EXCUSE_IN_BIT_ROT, 7,
-        .reason = "A response may have a corrupt batch. The client stops there, and fetches it "
-                  "again.",
-        .effect = "A consumer [can receive a corrupt batch](healing.md#limits) before the broker "
-                  "finds it."},
+    [EXCUSE_TRUSTED_BYTES_SPARED] = {
+        "trusted-bytes-spared", EXCUSE_SPARED, EXCUSE_IN_BIT_ROT, 500,
+        .reason = "No bit is flipped in a batch that was written or checked in the last second, "
+                  "or while a response may hold it. Such bytes are normally in the page cache.",
+        .effect = "A batch that leaves the page cache [between its check and its "
+                  "response](healing.md#limits) is not checked again."},
     [EXCUSE_DAMAGED_REPLICA_LACKS_RECORDS] = {
         "damaged-replica-lacks-records", EXCUSE_RELAXED, EXCUSE_IN_BIT_ROT, 10,
         .reason = "A follower whose recovery has met damage may lack committed records while the "
@@ -350,14 +350,6 @@ const struct excuse_row excuse_table[EXCUSES] = {
         .effect = follow_advice},
 
     /* Flipped base offsets and leader epochs. */
-    [EXCUSE_HEADER_FLIP_HIDDEN] = {
-        "header-flip-hidden", EXCUSE_SPARED, EXCUSE_IN_HEADERS, 69,
-        .known_fault = true,
-        .reason = "A response that goes through sendfile has the right base offset and leader "
-                  "epoch instead of the flipped one, and no read misses the page cache. It counts "
-                  "the flips.",
-        .effect = "A damaged base offset in a large Fetch response without TLS can make a "
-                  "consumer skip records, as in Kafka."},
     [EXCUSE_OFFSET_IN_GAP_SPARED] = {
         "offset-in-gap-spared", EXCUSE_SPARED, EXCUSE_IN_HEADERS, 54,
         .reason = "A base offset that may fall into a gap is not flipped, and a flip in the last "

@@ -172,7 +172,7 @@ static void consume(struct consumer *consumer,
     struct ledger *ledger = inspect_ledger(world, log);
     int64_t *position = &consumer->positions[log];
     int64_t limit = consumer->read_committed ? data->last_stable_offset : data->high_watermark;
-    struct batch_scan scan = batch_scan_of(calls_checked_records(world, data->records));
+    struct batch_scan scan = batch_scan_of(data->records);
     struct batch_header header;
     struct view batch;
     while (batch_next(&scan, &header, &batch)) {

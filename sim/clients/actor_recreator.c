@@ -257,7 +257,7 @@ static void check_batch(struct recreator *self,
 static void on_records(struct recreator *self, const struct fetch_response_partition_data *data)
 {
     struct world *world = self->actor.world;
-    struct batch_scan scan = batch_scan_of(calls_checked_records(world, data->records));
+    struct batch_scan scan = batch_scan_of(data->records);
     struct batch_header header;
     struct view batch;
     if (data->log_start_offset > 0)

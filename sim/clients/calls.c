@@ -188,16 +188,3 @@ bool calls_leads(struct world *world, uint32_t log, int32_t node_id)
                                       calls_is_current(world, node_id) &&
                                       ledger_is_leader(inspect_ledger(world, log), node_id));
 }
-
-struct view calls_checked_records(struct world *world, struct view records)
-{
-    if (!world->features[FEATURE_BIT_ROT]) return records;
-    struct batch_scan scan = batch_scan_of(records);
-    struct batch_header header;
-    struct view batch;
-    uint32_t valid_bytes = 0;
-    while (batch_next(&scan, &header, &batch) && batch_crc_valid(&header, batch))
-        valid_bytes += batch.size;
-    if (valid_bytes < records.size) excuse(world, EXCUSE_CLIENT_CHECKS_CRC);
-    return view_of(records.data, valid_bytes);
-}

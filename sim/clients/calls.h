@@ -62,7 +62,3 @@ static inline struct view calls_data_topic(const struct actor *actor)
 {
     return view_of_string(actor->world->history.topics[WORLD_DATA_TOPIC].name);
 }
-
-/* The records of a Fetch response that a client accepts. A broker does not read what it sends
- * from the file, so with `bit-rot`, a client stops at an invalid batch, and fetches it again. */
-struct view calls_checked_records(struct world *world, struct view records);

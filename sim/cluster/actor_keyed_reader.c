@@ -81,7 +81,7 @@ static void consume(struct consumer *self, const struct fetch_response_partition
     const char *witness = world->servers[self->node_id - 1].name;
     int64_t *position = &self->positions[self->partition];
     int64_t from = *position;
-    struct batch_scan scan = batch_scan_of(calls_checked_records(world, data->records));
+    struct batch_scan scan = batch_scan_of(data->records);
     struct batch_header header;
     struct view batch;
     contents_pass(&partition->contents);

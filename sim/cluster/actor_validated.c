@@ -160,7 +160,7 @@ static bool on_fetch(struct validated *self, const struct fetch_response *in)
     if (!actor_succeeded(&self->actor, in->error_code)) return false;
     const struct fetch_response_partition_data *data = in->responses.items[0].partitions.items;
     if (!actor_succeeded(&self->actor, data->error_code)) return false;
-    struct batch_scan scan = batch_scan_of(calls_checked_records(self->actor.world, data->records));
+    struct batch_scan scan = batch_scan_of(data->records);
     struct batch_header header;
     struct view batch;
     while (batch_next(&scan, &header, &batch)) {

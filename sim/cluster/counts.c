@@ -77,6 +77,7 @@ static const char *const names[COUNTS] = {
     [COUNT_RECORDS_DESTROYED] = "records destroyed by an operator",
     [COUNT_REPAIRS] = "repairs by an operator",
     [COUNT_BITS_FLIPPED] = "bits flipped",
+    [COUNT_HEADERS_FLIPPED] = "headers flipped",
     [COUNT_SECTORS_LOST] = "sectors lost",
     [COUNT_REPLICAS_ALL_DAMAGED] = "partitions with all replicas damaged",
     [FAULT_KILL] = "kill",

@@ -77,6 +77,7 @@ enum count {
     COUNT_LOSSES_ACCEPTED,
     COUNT_REPAIRS,
     COUNT_BITS_FLIPPED,
+    COUNT_HEADERS_FLIPPED, /* Of those: in a base offset or a leader epoch. */
     COUNT_SECTORS_LOST,
     COUNT_REPLICAS_ALL_DAMAGED,
 

@@ -311,7 +311,6 @@ struct world *world_new(const struct run_options *options)
     if (chance_percent(&world->faults, 30)) sim.disk_delay = (struct sim_range){20, 20000};
     if (options->disk_stall_per_million > 0)
         sim.disk_stall_per_million = options->disk_stall_per_million;
-    bit_rot_options(options, &sim);
     false_alarms_options(options, &sim);
     world->network_stalls = sim.net_stall_per_million > 0;
     world->sim = sim_world_new(options->seed, &sim);

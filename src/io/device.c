@@ -20,6 +20,9 @@
 #define SCARCE_FILE_US 200
 #define SCARCE_FOR_MS  60000
 
+/* A small sync is delayed if it takes this much more than twice the latency. */
+#define DELAYED_EXTRA_US 8000
+
 #define BUDGET_EXTRA_US  4000
 #define BUDGET_BYTES_MIN (MIB / 2)
 #define BUDGET_BYTES_MAX (64 * MIB)
@@ -63,6 +66,9 @@ static void observe_operations(struct io_device *device, struct io_device_sync s
 void io_device_observe(struct io_device *device, struct io_device_sync sync, int64_t now_ms)
 {
     if (sync.files == 0 || sync.took_us <= 0) return;
+    if (!sync.background && sync.bytes < LARGE_BYTES_MIN &&
+        sync.took_us > 2 * device->latency_us + DELAYED_EXTRA_US)
+        device->delayed_syncs++;
     if (atomic_exchange(&device->observing, true)) return; /* One sample is not worth a wait. */
     if (device->shortest_us == 0 || sync.took_us < device->shortest_us)
         device->shortest_us = sync.took_us;

@@ -29,6 +29,7 @@ struct io_device {
     _Atomic int64_t mib_us;          /* The mean time of a mebibyte in large syncs. */
     _Atomic int64_t scarce_until_ms; /* See io_device_lacks_operations(). */
     _Atomic uint32_t tasks;          /* Background tasks with bytes in flight. */
+    _Atomic uint32_t delayed_syncs;  /* Counts small syncs that took far longer than usual. */
 
     _Atomic bool observing; /* A thread owns the fields below. */
     int64_t shortest_us;    /* Of all syncs. */

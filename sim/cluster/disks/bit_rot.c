@@ -12,22 +12,12 @@
 #include "log/log_remote.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
+#include "log/segment/file_cache.h"
 #include "sim/cluster/disks/bit_rot_inside.h"
 #include "sim/cluster/operator/operator_tools.h"
 
-#define CHANCE_STREAM   0xb17f
-#define NO_CACHE_MISSES 101U
-#define FLAWS_MAX       48U /* In one seed. */
-
-/* A broker does not check a response that is not in the page cache, and no client can check the
- * fields that no CRC covers. */
-void bit_rot_options(const struct run_options *options, struct sim_options *sim)
-{
-    bool features[FEATURES];
-    features_draw(features, options);
-    if (features[FEATURE_BIT_ROT] && features[FEATURE_ROT_HEADERS])
-        sim->cache_miss_percent = NO_CACHE_MISSES;
-}
+#define CHANCE_STREAM 0xb17f
+#define FLAWS_MAX     48U /* In one seed. */
 
 void bit_rot_configure(struct world *world)
 {
@@ -234,6 +224,18 @@ static bool may_be_uploading(const struct log *log, const struct segment *segmen
            segment->base <= MAX(log_remote_end(log), log->start);
 }
 
+/* Whether the broker may send the byte without checking it. The simulated disk has no page cache
+ * that would keep the right value meanwhile. `segment` may be NULL. */
+static bool is_trusted(const struct segment *segment, uint32_t at_bytes)
+{
+    const struct log_file *file = segment == NULL ? NULL : segment->file;
+    if (file == NULL) return false;
+    for (uint32_t i = 0; file->trust.checks != NULL && i < TRUST_JOBS; i++)
+        if (file->trust.checks->jobs[i] != NULL) return true;
+    return file->ranges > 0 ||
+           trust_around(&file->trust, at_bytes, io_now_ms(file->logs->io)).to_bytes > at_bytes;
+}
+
 /* Whether the broker might not find such a flaw. `log` may be NULL. */
 static bool is_spared(struct world *world,
                       const struct world_partition *partition,
@@ -269,14 +271,16 @@ static void damage_segment(struct world *world, const struct choice *choice, boo
     enum replica_flaw_kind kind = replica_files_kind_of(segment, &flaw);
     if (kind != REPLICA_FLAW_CHECKED && !world->features[FEATURE_ROT_HEADERS]) return;
     if (is_spared(world, partition, log, path, kind)) return;
-    flaw.spares_send_file = kind != REPLICA_FLAW_CHECKED; /* No client could notice. */
+    if (!loses_sector && is_trusted(segment_of(log, path), at_bytes) &&
+        excuse(world, EXCUSE_TRUSTED_BYTES_SPARED))
+        return;
     /* The page that takes appends stays in the page cache. */
     replica_files_read(world, choice->server, partition, &rot->own);
     if (loses_sector && offsets.end > rot->own.last_start) return;
     if (!has_other_copy(world, choice->server, partition, offsets) ||
         !add_flaw(world, choice->server, path, flaw))
         return;
-    if (flaw.spares_send_file) excuse(world, EXCUSE_HEADER_FLIP_HIDDEN);
+    world->counts[COUNT_HEADERS_FLIPPED] += kind != REPLICA_FLAW_CHECKED;
     world_trace(world, "that damages offsets %lld to %lld", (long long)offsets.start,
                 (long long)offsets.end - 1);
     rot->last_damaged = partition;

@@ -8,9 +8,6 @@
 
 struct replica;
 
-/* Before the simulated world exists. */
-void bit_rot_options(const struct run_options *options, struct sim_options *sim);
-
 /* Before any node starts. */
 void bit_rot_configure(struct world *world);
 void bit_rot_free(struct world *world);

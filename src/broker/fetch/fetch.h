@@ -76,6 +76,7 @@ struct fetch_item {
     struct fetch_wanted wanted;
     struct fetch_limit limit;
     struct log_range range;
+    struct buf *copy; /* Begins with the bytes of `range`, if the log has read them; or NULL. */
     struct tier_range remote; /* The batches of `range`, if they come from remote storage. */
     /* Of a read_committed fetch: the aborted transactions in `range`. In the part's arena. */
     struct log_aborted *aborted;
@@ -287,12 +288,16 @@ void fetch_item_fail(struct fetch_item *item, int16_t error);
 /* Whether an event of the item's replica may end the wait. */
 bool fetch_item_wakes(const struct fetch_item *item, const struct replica *replica, int events);
 
+/* On the part's shard: read checked batches from either tier into the item, which must hold none.
+ * Returns as tier_read_records(). */
+MUST_USE int fetch_item_read_range(struct fetch_item *item, const struct log_read *read);
+
 /* Slice units (net/slice.h) of reading or sending the item. */
 uint32_t fetch_item_units(const struct fetch_item *item);
 
 /* ---- fetch_empty.c */
 
-/* On the part's shard: tier_read_records() into the item, for a consumer. It raises `read->offset`
+/* On the part's shard: fetch_item_read_range() for a consumer. It raises `read->offset`
  * if it passes empty batches, and may return fewer bytes than fit. The caller releases the item's
  * records, also after a failure. */
 MUST_USE int fetch_empty_read(struct fetch_item *item, struct log_read *read);

@@ -75,7 +75,7 @@ static int read_range(struct fetch_item *item, const struct log_read *read)
 {
     fetch_item_release(item);
     if (read->offset >= read->offset_end) return LOG_OK;
-    return tier_read_records(item->wait.replica, read, &item->range, &item->remote);
+    return fetch_item_read_range(item, read);
 }
 
 /* Returns as log_range_walk(). */
@@ -178,8 +178,7 @@ int fetch_empty_read(struct fetch_item *item, struct log_read *read)
     const struct log *log = item->wait.replica->log;
     int result = LOG_OK;
     if (item->empty_run.end > read->offset_end) item->empty_run = (struct fetch_empty_run){0};
-    if (item->empty_run.end == 0)
-        result = tier_read_records(item->wait.replica, read, &item->range, &item->remote);
+    if (item->empty_run.end == 0) result = fetch_item_read_range(item, read);
     if (result == LOG_OK && UNLIKELY(item->empty_run.end > 0 || may_begin_empty(item))) {
         struct walk walk = {item, .is_copy = is_copy(log, read->offset)};
         result = find_run(&walk, read);

@@ -11,8 +11,10 @@
 #include "broker/fetch/fetch.h"
 #include "broker/fetch/fetch_old.h"
 #include "broker/replica/replica_request.h"
+#include "broker/response_memory.h"
 #include "broker/security/auth.h"
 #include "log/directory/activity.h"
+#include "log/log_checked_read.h"
 #include "log/log_missing_head.h"
 #include "record/batch.h"
 
@@ -20,9 +22,10 @@
 
 /* Slice units (net/slice.h) of an item with records: it may need a few system calls. */
 #define RECORDS_UNITS 5u
-/* Remote records are also copied and checksummed. */
-#define REMOTE_BYTES_PER_UNIT 4096u
-/* They stay in memory until they are sent, so no further partition adds any beyond this. */
+/* Of records that are copied and checksummed, as all remote ones are. */
+#define CHECKED_BYTES_PER_UNIT 4096u
+/* Remote records stay in memory until they are sent, so no further partition adds any beyond this.
+ */
 #define REMOTE_BYTES_MAX (8u * 1024u * 1024u)
 
 static bool is_remote(const struct fetch_item *item)
@@ -32,13 +35,14 @@ static bool is_remote(const struct fetch_item *item)
 
 uint32_t fetch_item_units(const struct fetch_item *item)
 {
-    if (is_remote(item)) return RECORDS_UNITS + item->size_bytes / REMOTE_BYTES_PER_UNIT;
+    if (is_remote(item)) return RECORDS_UNITS + item->size_bytes / CHECKED_BYTES_PER_UNIT;
     return item->size_bytes > 0 ? RECORDS_UNITS : 1;
 }
 
 void fetch_item_release(struct fetch_item *item)
 {
     log_range_release(&item->range);
+    item->copy = buf_release(item->copy);
     tier_read_release(item->part->node, &item->remote, 0);
 }
 
@@ -196,6 +200,23 @@ static int16_t check_divergence(struct fetch_item *item)
     return KAFKA_NONE;
 }
 
+/* A copy stays in memory until it is sent, so a part makes only one. */
+int fetch_item_read_range(struct fetch_item *item, const struct log_read *read)
+{
+    const struct fetch_part *part = item->part;
+    struct replica *replica = item->wait.replica;
+    struct log_checked_read checked = {.may_copy = read->max_bytes <= LOG_COPY_BYTES_MAX &&
+                                                   part->budget.bytes == 0 &&
+                                                   !response_memory_is_low(part->node)};
+    item->remote = (struct tier_range){0};
+    int result = log_read_checked(replica->log, read, &item->range, &checked);
+    if (result == LOG_E_REMOTE)
+        return tier_read_records(replica, read, &item->range, &item->remote);
+    item->copy = checked.copy;
+    slice_spend(part->node->shard, checked.checked_bytes / CHECKED_BYTES_PER_UNIT);
+    return result;
+}
+
 /* In the same slice as the range was found. That stays readable if retention or compaction removes
  * its segment, but the segment's transaction index does not. */
 static int find_aborted(struct fetch_item *item, int64_t offset)
@@ -234,9 +255,8 @@ static int16_t find_range(struct fetch_item *item, struct log_read read, bool un
     if (read.offset < read.offset_end && !end_before_wrong_epoch(replica->log, &read))
         return KAFKA_KAFKA_STORAGE_ERROR;
     if (read.offset < read.offset_end)
-        result = fetch_is_from_broker(&part->reader)
-                     ? tier_read_records(replica, &read, &item->range, &item->remote)
-                     : fetch_empty_read(item, &read);
+        result = fetch_is_from_broker(&part->reader) ? fetch_item_read_range(item, &read)
+                                                     : fetch_empty_read(item, &read);
     int64_t reached = item->range.size_bytes > 0 ? item->range.offset_next : read.offset;
     item->unsynced = unsynced && reached >= item->high_watermark;
     if (result == LOG_OK && part->reader.read_committed && item->range.size_bytes > 0)

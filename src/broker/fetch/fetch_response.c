@@ -40,8 +40,8 @@ static void fill_aborted(struct fetch *fetch,
     }
 }
 
-/* A copy ends before its first damaged batch. Of a range that is sent from the file, log_read() has
- * verified the first, and the connection checks the headers of those that it copies. */
+/* The log has checked the batches, or has just written them. A small copy is checked again, and
+ * ends before its first damaged batch. The connection checks the headers of what it copies. */
 static struct view records_of(struct fetch *fetch, uint32_t index)
 {
     struct fetch_item *item = fetch->items[index];
@@ -51,7 +51,10 @@ static struct view records_of(struct fetch *fetch, uint32_t index)
     if (remote->buf != NULL)
         return fetch_records_in_memory(fetch->request, buf_hold(remote->buf),
                                        view_of(remote->bytes.data, item->size_bytes));
-    struct view records = fetch_part_records(item);
+    struct view records =
+        item->copy == NULL ? fetch_part_records(item)
+                           : fetch_records_in_memory(fetch->request, buf_hold(item->copy),
+                                                     view_of(item->copy->data, item->size_bytes));
     if (records.external || records.size == 0) return records;
     records.size = scan_intact_bytes(records, &item->range);
     bool retriable = item->may_heal || records.size > 0;
@@ -137,7 +140,8 @@ static bool exceeds_memory(const struct fetch *fetch, uint32_t size_bytes, bool 
 static void fit_memory(struct fetch *fetch, struct fetch_item *item)
 {
     struct fetch_output *output = &fetch->output;
-    bool in_memory = item->size_bytes <= FETCH_COPY_BYTES || item->remote.data.buf != NULL;
+    bool in_memory =
+        item->size_bytes <= FETCH_COPY_BYTES || item->remote.data.buf != NULL || item->copy != NULL;
     if (output->bytes > 0 && exceeds_memory(fetch, item->size_bytes, in_memory))
         item->size_bytes = 0;
     output->bytes += item->size_bytes;

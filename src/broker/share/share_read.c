@@ -1,9 +1,10 @@
-/* share_read.c - offers the log's batches to a share window. Only their headers are read; the
+/* share_read.c - offers the log's batches to a share window. Each is checked first; the
  * batches with acquired records are sent from the file. Remote batches come verified, in memory. */
 #include "broker/fetch_records.h"
 #include "broker/replica/replica_request.h"
 #include "broker/share/share_inside.h"
 #include "log/format/scan.h"
+#include "log/log_checked_read.h"
 #include "log/log_remote.h"
 
 #define HEADER_WINDOW_BYTES 4096u
@@ -147,6 +148,18 @@ static bool offer(struct pass *pass, const struct batch_header *batch, uint64_t 
     return true;
 }
 
+/* A scan checks no CRC in a very large batch. Returns as log_read_checked(). */
+static int check_large_batch(const struct pass *pass, const struct batch_header *batch)
+{
+    struct log_read read = {MAX(batch->base_offset, pass->offset), pass->offset_end,
+                            .min_one = true};
+    struct log_range range;
+    int result = log_read_checked(pass->partition->wait.replica->log, &read, &range,
+                                  &(struct log_checked_read){0});
+    log_range_release(&range);
+    return result;
+}
+
 static int offer_all(struct pass *pass)
 {
     struct share_partition *p = pass->partition;
@@ -163,6 +176,9 @@ static int offer_all(struct pass *pass)
          i++) {
         enum scan_result found = scan_next_verified(&scan, &offsets);
         if (found == SCAN_END) break;
+        if (found == SCAN_BATCH && batch_size(&scan.header) > SCAN_VERIFY_BYTES_MAX)
+            result = check_large_batch(pass, &scan.header);
+        if (result != LOG_OK) break;
         if (found == SCAN_FAILED)
             result = scan_failure(&scan);
         else if (found == SCAN_BATCH && !scan_epoch_fits(&scan.header, &pass->range.epochs))
@@ -172,7 +188,7 @@ static int offer_all(struct pass *pass)
         slice_spend(p->node->shard, 1);
     }
     pass->range.suspect = result == LOG_E_DAMAGED || result == -EIO;
-    if (result == LOG_LATER && pass->acquisition.records == 0) {
+    if (scan.error == -EAGAIN && result == LOG_LATER && pass->acquisition.records == 0) {
         pass->range.at_bytes = scan.window_at + scan.window_bytes; /* The first missing byte. */
         pass->range.size_bytes = (uint32_t)MIN(scan.end - pass->range.at_bytes, WARM_BYTES);
         p->reading = share_read_range(p, &pass->range, warmed);

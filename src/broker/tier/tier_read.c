@@ -11,6 +11,7 @@
 #include "broker/tier/tier_identity.h"
 #include "broker/tier_options.h"
 #include "core/tier/remote_index.h"
+#include "log/log_checked_read.h"
 #include "log/log_damage.h"
 #include "log/log_remote.h"
 #include "log/partition/producers.h"
@@ -415,7 +416,8 @@ static int read_records(struct replica *replica,
     struct tier_batches batches = {.offset_first = in->offset};
     while (batches.data.buf == NULL && batches.batch_too_big == 0 &&
            read.offset < read.offset_end) {
-        if (!tier_read_is_remote(replica, read.offset)) return log_read(replica->log, &read, range);
+        if (!tier_read_is_remote(replica, read.offset))
+            return log_read_checked(replica->log, &read, range, &(struct log_checked_read){0});
         result = read_segment(replica, &read, &batches);
         if (result != LOG_OK) return result;
         read.offset = batches.offset_next;

@@ -15,8 +15,7 @@
 
 struct sim_flaw {
     uint32_t at_bytes, end_bytes;
-    uint8_t flipped;       /* These bits of its one byte. 0: reads that touch its bytes get -EIO. */
-    bool spares_send_file; /* io_stream_send_file() sends the byte as it was written. */
+    uint8_t flipped; /* These bits of its one byte. 0: reads that touch its bytes get -EIO. */
 };
 
 struct sim_flaws {
@@ -26,14 +25,14 @@ struct sim_flaws {
 
 static inline struct sim_flaw sim_flaw_of_bit(uint32_t at_bytes, uint32_t bit)
 {
-    return (struct sim_flaw){at_bytes, at_bytes + 1, (uint8_t)(1U << bit), false};
+    return (struct sim_flaw){at_bytes, at_bytes + 1, (uint8_t)(1U << bit)};
 }
 
 /* The sector that has this byte, in a file of this size. */
 static inline struct sim_flaw sim_flaw_of_sector(uint32_t at_bytes, uint32_t size_bytes)
 {
     uint32_t from = at_bytes - at_bytes % SIM_FLAW_SECTOR_BYTES;
-    return (struct sim_flaw){from, MIN(from + SIM_FLAW_SECTOR_BYTES, size_bytes), 0, false};
+    return (struct sim_flaw){from, MIN(from + SIM_FLAW_SECTOR_BYTES, size_bytes), 0};
 }
 
 /* False: there is no such file, the bytes are not synced or have a flaw, or it has too many. */

@@ -549,12 +549,9 @@ int64_t sim_send_file(struct io *io,
     struct pipe *pipe = &stream->connection->pipe[stream->side];
     uint64_t from = pipe->sent;
     size_t take = taken_of(shard->node, stream, readable);
-    struct sim_flaws sent = {0};
-    for (uint32_t i = 0; i < flaws->count; i++)
-        if (!flaws->items[i].spares_send_file) sent.items[sent.count++] = flaws->items[i];
-    sim_flaws_flip(&sent, offset, bytes->data + offset, take);
+    sim_flaws_flip(flaws, offset, bytes->data + offset, take);
     put(pipe, bytes->data + offset, take);
-    sim_flaws_flip(&sent, offset, bytes->data + offset,
+    sim_flaws_flip(flaws, offset, bytes->data + offset,
                    take); /* The file keeps what was written. */
     dispatch(shard->node, stream, from);
     return (int64_t)take;

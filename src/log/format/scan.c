@@ -6,8 +6,7 @@
 #include "log/format/disk.h"
 #include "record/crc.h"
 
-/* The largest batch that the event loop reads to verify its length, and the size of each read. */
-#define SCAN_VERIFY_BYTES_MAX   (4u * 1024u * 1024u)
+/* The size of each read that verifies a batch's length. */
 #define SCAN_VERIFY_PIECE_BYTES (64u * 1024u)
 
 static int64_t scan_read(const struct scan *scan, size_t size, bool direct)

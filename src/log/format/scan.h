@@ -17,6 +17,9 @@
  * Its caller must check the bytes, with scan_intact_bytes() or a verified scan. */
 #define SCAN_UNVERIFIED_BYTES_MAX 16384u
 
+/* The largest batch whose CRC scan_next_verified() checks, because the event loop may call it. */
+#define SCAN_VERIFY_BYTES_MAX (4u * 1024u * 1024u)
+
 enum scan_result {
     SCAN_BATCH,  /* `header` is set, and the batch ends at `at`. */
     SCAN_END,    /* The range ends exactly at `at`. */

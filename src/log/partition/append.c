@@ -375,14 +375,8 @@ static void append_apply(struct append *append, struct log_write *write)
         if (append->keeps_offsets) append_note_gaps(log, &header);
         segment_add_batch(active, log->config.index_interval_bytes, &header, at_bytes);
         log_apply_batch(log, &header, batch);
-        struct log_hint hint = {active,
-                                header.base_offset,
-                                at_bytes,
-                                batch.size,
-                                header.base_offset,
-                                batch_last_offset(&header),
-                                io_now_ms(log->logs->io) + LOG_HINT_TRUST_MS,
-                                0};
+        struct log_hint hint = {active,     header.base_offset, at_bytes,
+                                batch.size, header.base_offset, batch_last_offset(&header)};
         log_hint_add(log, &hint);
         log_peek_note_append(log, &header, append->has_one_timestamp);
     }

@@ -100,10 +100,6 @@ static int64_t lookup_run(struct io *io, void *argument)
     int error = lookup->load ? index_loader_run(&lookup->index, &scan) : 0;
     if (error == 0) {
         uint32_t from = MAX(lookup_floor(lookup), lookup->intact.at_bytes);
-        uint32_t prefetch = lookup->find.prefetch_bytes;
-        assert(prefetch <= from);
-        /* A read error is reported when those bytes are sent. */
-        (void)io_disk_prefetch(io, lookup->index.file->file, from - prefetch, prefetch);
         lookup->find.least = lookup->index.base;
         scan_seek(&scan, lookup->index.file->file, from, lookup->intact.end_bytes);
         int result = batch_search_run(&scan, &lookup->find);

@@ -44,13 +44,8 @@ struct log_hint {
     uint32_t batch_bytes;    /* 0: its size and its offsets are not known. */
     int64_t base_offset;
     int64_t last_offset;
-    int64_t trusted_ms; /* Monotonic: until then, the batch counts as just appended. */
-    int64_t checked_ms; /* Monotonic: when a read last checked its CRC, or 0. */
 };
 #define LOG_HINTS 8u
-
-/* For so long after its append, a batch is in the page cache, and a read does not check its CRC. */
-#define LOG_HINT_TRUST_MS 1000
 
 /* How a file compares with memory, once the queued jobs have run. */
 enum log_file_state : uint8_t { LOG_FILE_ABSENT, LOG_FILE_CURRENT, LOG_FILE_OUTDATED };

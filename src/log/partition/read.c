@@ -3,16 +3,20 @@
  * The search starts at the nearest hint or offset index entry, and scans batch headers in the page
  * cache from there. Appends and reads leave hints, so sequential reads and those at the tail need
  * no I/O. If an index or a page is not in memory, a job reads it (lookup.h) and the caller
- * retries. No search enters a damaged range, and no read reaches beyond the start of one. */
+ * retries. No search enters a damaged range, and no read reaches beyond the start of one.
+ *
+ * log_read_checked() also has the batches of its range checked (read_check.h). */
 #include "log/partition/read.h"
 
 #include <errno.h>
 
+#include "log/log_checked_read.h"
 #include "log/log_remote.h"
 #include "log/partition/file_slots.h"
 #include "log/partition/index_search.h"
 #include "log/partition/lookup.h"
 #include "log/partition/loss/damage.h"
+#include "log/partition/read_check.h"
 #include "log/partition/segment_list.h"
 #include "log/segment/index_cache.h"
 
@@ -22,19 +26,14 @@
 /* For all headers of a range: copying this much costs about as much as the system call. */
 #define READ_WALK_WINDOW_BYTES 8192u
 
-/* A read that ends within this distance after a cache miss probably belongs to the same consumer.
- */
-#define READ_SEQUENTIAL_BYTES (8u * 1024u * 1024u)
-
-/* Limits on prefetching, so that a Fetch of many partitions does not evict its own data. */
-#define READ_PREFETCH_BYTES (2u * 1024u * 1024u)
-#define READ_PREFETCH_JOBS  16u
-
 void log_range_release(struct log_range *range)
 {
     if (range->hold != NULL) {
         const struct segment *segment = range->hold->segment;
-        if (UNLIKELY(range->suspect) && segment != NULL) log_suspect(segment->log, segment->base);
+        if (UNLIKELY(range->suspect) && segment != NULL) {
+            trust_forget(&range->hold->trust);
+            log_suspect(segment->log, segment->base);
+        }
         if (--range->hold->ranges == 0) range->hold->logs->files->in_ranges--;
         log_file_release(range->hold);
     }
@@ -113,6 +112,22 @@ static int read_refine(struct segment *segment,
     return LOG_OK;
 }
 
+static bool is_damage(int result)
+{
+    return result == LOG_E_DAMAGED || disk_is_unreadable(result);
+}
+
+static uint32_t trusted_end_of(const struct segment *segment, uint32_t at_bytes)
+{
+    const struct log_file *file = segment->file;
+    return trust_around(&file->trust, at_bytes, io_now_ms(file->logs->io)).to_bytes;
+}
+
+static bool is_trusted(const struct segment *segment, uint32_t at_bytes, uint32_t size_bytes)
+{
+    return trusted_end_of(segment, at_bytes) - at_bytes >= size_bytes;
+}
+
 /* Scan in the page cache. If a page is missing, start a lookup and return LOG_LATER. */
 static int read_walk_from(struct segment *segment,
                           const struct log_hint *from,
@@ -130,6 +145,9 @@ static int read_walk_from(struct segment *segment,
     find->end = segment->written_end;
     find->expect_last = from->last_offset;
     int result = batch_search_run(&scan, find);
+    bool is_evicted =
+        result == LOG_LATER && is_trusted(segment, (uint32_t)scan.window_at, scan.capacity);
+    if (is_evicted || is_damage(result)) trust_forget(&segment->file->trust);
     scan_end(&scan);
     if (result < 0 || result == LOG_E_DAMAGED)
         log_warn(log->logs, result < 0 ? result : -EBADMSG, "read a record batch from",
@@ -250,9 +268,8 @@ static void read_remember(struct log *log, struct segment *segment, const struct
 {
     int64_t offset = find->base_offset;
     if (!find->by_position) offset = MIN(offset, find->offset);
-    struct log_hint hint = {
-        segment, offset, find->at_bytes, find->batch_bytes, find->base_offset, find->last_offset,
-        0,       0};
+    struct log_hint hint = {segment,           offset,           find->at_bytes, find->batch_bytes,
+                            find->base_offset, find->last_offset};
     log_hint_add(log, &hint);
 }
 
@@ -272,19 +289,13 @@ static int read_find_offset(struct log *log, struct segment *segment, struct bat
     return result;
 }
 
-/* The consumers of many groups read the same batch at about the same time. Two checks will do. */
-static void read_note_check(struct log_hint *hint, int64_t now_ms)
-{
-    if (hint->checked_ms > 0 && now_ms - hint->checked_ms < LOG_HINT_TRUST_MS)
-        hint->trusted_ms = now_ms + LOG_HINT_TRUST_MS;
-    hint->checked_ms = now_ms;
-}
-
-/* The first batch of a read, verified. The file may have been damaged since a hint was made. */
+/* The first batch of a read, verified. The file may have been damaged since a hint was made.
+ * `is_checked`: read_check() follows, and checks the CRC unless the batch is trusted. */
 static int read_find_first(struct log *log,
                            struct segment *segment,
                            struct batch_search *find,
-                           uint32_t max_bytes)
+                           uint32_t max_bytes,
+                           bool is_checked)
 {
     struct log_hint *hinted = read_hinted(log, segment, find);
     if (hinted != NULL && segment == log_active(log) &&
@@ -295,14 +306,13 @@ static int read_find_first(struct log *log,
     struct log_hint hint = read_start_at(find);
     bool is_copied = MAX(max_bytes, find->batch_bytes) <= SCAN_UNVERIFIED_BYTES_MAX;
     struct batch_search found = {
-        .by_position = true,
-        .position = find->at_bytes,
-        .offset = find->offset,
-        .verify = hinted == NULL || (!is_copied && hinted->trusted_ms <= io_now_ms(log->logs->io)),
-    };
+        .by_position = true, .position = find->at_bytes, .offset = find->offset};
+    if (hinted == NULL)
+        found.verify = !is_checked || is_trusted(segment, find->at_bytes, find->batch_bytes);
+    else if (!is_checked && !is_copied)
+        found.verify = !is_trusted(segment, find->at_bytes, find->batch_bytes);
     result = read_walk_from(segment, &hint, &found);
     if (result != LOG_OK) return result;
-    if (found.verify && hinted != NULL) read_note_check(hinted, io_now_ms(log->logs->io));
     return found.batch_bytes == find->batch_bytes && found.last_offset == find->last_offset
                ? LOG_OK
                : LOG_E_DAMAGED;
@@ -314,42 +324,67 @@ struct read_limit {
     int64_t offset_next;
 };
 
-static int read_end(struct log *log,
-                    struct segment *segment,
-                    int64_t offset_end,
-                    struct read_limit *limit)
+/* False: the batch with `offset_end` must be searched. */
+static bool read_end_is_known(struct segment *segment, int64_t offset_end, struct read_limit *limit)
 {
+    struct log *log = segment->log;
     *limit = (struct read_limit){segment->written_bytes, segment->written_end};
     const struct log_loss *barrier =
         log->losses == NULL ? NULL : log_barrier_from(log, offset_end - 1);
     if (barrier != NULL && barrier->start == offset_end && barrier->state != LOG_LOSS_SUSPECTED &&
         barrier->segment == segment->base) {
         *limit = (struct read_limit){barrier->at_bytes, offset_end};
-        return LOG_OK;
+        return true;
     }
-    if (offset_end >= segment->written_end) return LOG_OK;
+    if (offset_end >= segment->written_end) return true;
     limit->offset_next = offset_end;
     if (offset_end == segment->flushed_end) {
         limit->at_bytes = segment->flushed_bytes;
-        return LOG_OK;
+        return true;
     }
+    struct batch_search find = {.offset = offset_end};
+    if (read_hinted(log, segment, &find) == NULL) return false;
+    limit->at_bytes = find.at_bytes;
+    return true;
+}
+
+static int read_end(struct log *log,
+                    struct segment *segment,
+                    int64_t offset_end,
+                    struct read_limit *limit)
+{
+    if (read_end_is_known(segment, offset_end, limit)) return LOG_OK;
     struct batch_search find = {.offset = offset_end};
     int result = read_find_offset(log, segment, &find);
     if (result == LOG_OK) limit->at_bytes = find.at_bytes;
     return result == LOG_NOT_FOUND ? LOG_OK : result;
 }
 
-/* Reading the end of a cold range before its start defeats the kernel's readahead, even with a read
- * that does not wait. The retry after a prefetch is not past the last miss, so this cannot loop. */
-static bool read_should_prefetch(const struct segment *segment,
-                                 uint32_t from_bytes,
-                                 uint32_t to_bytes)
+/* Check the batches that the read may return, and lower the limit to those that are intact. */
+static int read_check_batches(struct segment *segment,
+                              const struct batch_search *first,
+                              uint32_t max_bytes,
+                              struct read_limit *limit,
+                              struct log_checked_read *checked)
 {
-    const struct logs *logs = segment->log->logs;
-    return segment->missed_bytes != 0 && to_bytes > segment->missed_bytes &&
-           to_bytes - segment->missed_bytes <= READ_SEQUENTIAL_BYTES &&
-           to_bytes - from_bytes <= READ_PREFETCH_BYTES && logs->in_flight < READ_PREFETCH_JOBS &&
-           io_disk_cached(logs->io, segment->file->file, to_bytes, 1) == 0;
+    if (max_bytes < first->batch_bytes || limit->at_bytes <= first->at_bytes) return LOG_OK;
+    struct read_check check = {
+        .from_bytes = first->at_bytes,
+        .base_offset = first->base_offset,
+        .to_bytes = first->at_bytes + MIN(max_bytes, limit->at_bytes - first->at_bytes),
+        .end_bytes = limit->at_bytes,
+    };
+    int result = read_check(segment, &check);
+    checked->checked_bytes += check.checked_bytes;
+    if (is_damage(result)) {
+        log_warn(segment->log->logs, result < 0 ? result : -EBADMSG, "read a record batch from",
+                 segment_path(segment).text);
+        log_suspect(segment->log, segment->base);
+    }
+    if (result == LOG_LATER || check.intact_bytes == first->at_bytes) return result;
+    if (check.intact_bytes < check.to_bytes)
+        *limit = (struct read_limit){check.intact_bytes, check.offset_end};
+    return LOG_OK;
 }
 
 /* Lower the limit so that [first, limit) has at most max_bytes and ends between two batches. */
@@ -372,82 +407,219 @@ static int read_cut(struct log *log,
     if (from.at_bytes <= from_bytes) from = read_start_at(first);
     int result = read_refine(segment, &find, &from);
     if (result != LOG_OK) return result;
-    if (read_should_prefetch(segment, from_bytes, from.at_bytes)) {
-        segment->missed_bytes = find.at_bytes = from.at_bytes;
-        find.prefetch_bytes = from.at_bytes - from_bytes;
-        return lookup_start(log, segment, &find);
-    }
     result = read_walk_cached(segment, &from, &find);
-    if (result == LOG_LATER) segment->missed_bytes = from.at_bytes;
     if (result != LOG_OK) return result == LOG_NOT_FOUND ? LOG_E_DAMAGED : result;
     *limit = (struct read_limit){find.at_bytes, find.base_offset};
     read_remember(log, segment, &find);
     return LOG_OK;
 }
 
-static bool is_damage(int result)
+/* The batches that answer a read. */
+struct read_plan {
+    struct batch_search first;
+    struct read_limit limit; /* Of the range, */
+    struct read_limit end;   /* and of what is available. */
+};
+
+/* Search through the hints, the index and the batch headers. `checked` may be NULL. */
+static int plan_by_headers(struct segment *segment,
+                           const struct log_read *in,
+                           struct read_plan *plan,
+                           struct log_checked_read *checked)
 {
-    return result == LOG_E_DAMAGED || disk_is_unreadable(result);
+    struct log *log = segment->log;
+    struct batch_search *first = &plan->first;
+    *first = (struct batch_search){.offset = in->offset};
+    int result = read_find_first(log, segment, first, in->max_bytes, checked != NULL);
+    if (result != LOG_OK || first->base_offset >= in->offset_end) return result;
+    uint32_t max_bytes = in->min_one ? MAX(in->max_bytes, first->batch_bytes) : in->max_bytes;
+    /* If a later batch is corrupt, return one batch at a time until the reader reaches it. */
+    bool may_pass_alone = first->last_offset < in->offset_end;
+    struct read_limit alone = {first->at_bytes +
+                                   (first->batch_bytes <= max_bytes ? first->batch_bytes : 0),
+                               first->last_offset + 1};
+    result = read_end(log, segment, in->offset_end, &plan->end);
+    if (result != LOG_OK && !(is_damage(result) && may_pass_alone)) return result;
+    plan->limit = result == LOG_OK ? plan->end : alone;
+    if (result != LOG_OK) log_suspect(log, segment->base);
+
+    result = checked == NULL ? LOG_OK
+                             : read_check_batches(segment, first, max_bytes, &plan->limit, checked);
+    if (result != LOG_OK) return result;
+    result = read_cut(log, segment, first, max_bytes, &plan->limit);
+    if (!is_damage(result) || !may_pass_alone) return result;
+    log_suspect(log, segment->base);
+    plan->limit = alone;
+    return LOG_OK;
+}
+
+/* The hint whose batch begins with this offset or has it, or NULL. */
+static const struct log_hint *read_exact_hint(const struct segment *segment, int64_t offset)
+{
+    const struct log *log = segment->log;
+    for (uint32_t i = 0; i < log_hint_count(log); i++) {
+        const struct log_hint *hint = &log->hints[i];
+        if (hint->segment != segment || hint->at_bytes >= segment->written_bytes) continue;
+        if (hint->batch_bytes == 0 ? offset == hint->offset
+                                   : offset >= hint->base_offset && offset <= hint->last_offset)
+            return hint;
+    }
+    return NULL;
+}
+
+/* `bytes` begin with the first batch, and end with one header's size beyond the read's limit. Set
+ * the plan's limit. False unless these are intact batches of one leader epoch without a gap. */
+static bool cut_copy(const struct segment *segment,
+                     struct view bytes,
+                     struct read_plan *plan,
+                     uint32_t trusted_bytes)
+{
+    struct batch_search *first = &plan->first;
+    struct log_range_epochs epochs =
+        read_check_epochs(segment, first->base_offset, segment->written_end);
+    uint32_t at_bytes = 0;
+    int64_t next = first->base_offset;
+    for (;;) {
+        struct batch_header header;
+        struct view rest = view_of(bytes.data + at_bytes, bytes.size - at_bytes);
+        if (batch_header_load(rest, &header) != RECORD_OK || header.magic < 2 ||
+            header.base_offset != next || header.last_offset_delta < 0)
+            return false;
+        if (batch_size(&header) > rest.size - BATCH_HEADER_BYTES) break;
+        next = batch_last_offset(&header) + 1;
+        if ((epochs.first_end != 0 && next > epochs.first_end) ||
+            !scan_epoch_fits(&header, &epochs) ||
+            (at_bytes >= trusted_bytes && !batch_crc_valid(&header, rest)))
+            return false;
+        if (at_bytes == 0) {
+            first->batch_bytes = batch_size(&header);
+            first->last_offset = next - 1;
+        }
+        at_bytes += batch_size(&header);
+    }
+    plan->limit = (struct read_limit){first->at_bytes + at_bytes, next};
+    return at_bytes > 0 && next <= segment->written_end;
+}
+
+/* A small sequential read takes one system call: its bytes are copied, and cut in memory. False:
+ * plan_by_headers() must answer it, and report whatever is wrong. */
+static bool plan_by_copy(struct segment *segment,
+                         const struct log_read *in,
+                         struct read_plan *plan,
+                         struct log_checked_read *checked)
+{
+    struct log *log = segment->log;
+    if (in->max_bytes > LOG_COPY_BYTES_MAX || log->config.cleanup_compact) return false;
+    const struct log_hint *hint = read_exact_hint(segment, in->offset);
+    if (hint == NULL || hint->batch_bytes > in->max_bytes) return false;
+    uint32_t at_bytes = hint->at_bytes;
+    uint32_t size_bytes = in->max_bytes + BATCH_HEADER_BYTES;
+    plan->first = (struct batch_search){.at_bytes = at_bytes,
+                                        .base_offset = hint->batch_bytes == 0 ? hint->offset
+                                                                              : hint->base_offset};
+    if (at_bytes + size_bytes > log_stretch_end(segment, at_bytes) ||
+        !read_end_is_known(segment, in->offset_end, &plan->end) ||
+        at_bytes + size_bytes > plan->end.at_bytes)
+        return false;
+
+    struct buf *copy = buf_new(log->logs->mem, size_bytes);
+    if (copy == NULL) return false;
+    uint32_t trusted_end = trusted_end_of(segment, at_bytes);
+    int64_t got =
+        io_disk_read_cached(log->logs->io, segment->file->file, copy->data, size_bytes, at_bytes);
+    if (got != size_bytes ||
+        !cut_copy(segment, view_of(copy->data, size_bytes), plan, trusted_end - at_bytes)) {
+        if (got != size_bytes && trusted_end >= at_bytes + size_bytes)
+            trust_forget(&segment->file->trust);
+        buf_release(copy);
+        return false;
+    }
+    struct read_limit limit = plan->limit;
+    if (trusted_end < limit.at_bytes) {
+        read_check_note(segment->file,
+                        (struct trust_range){trusted_end, limit.at_bytes, limit.offset_next, 0});
+        checked->checked_bytes += limit.at_bytes - trusted_end;
+    }
+    /* The batches are trusted now, so this only keeps a job ahead of a cold reader. */
+    struct read_check ahead = {.from_bytes = at_bytes,
+                               .base_offset = plan->first.base_offset,
+                               .to_bytes = limit.at_bytes,
+                               .end_bytes = plan->end.at_bytes};
+    (void)!read_check(segment, &ahead);
+    log_hint_add(log, &(struct log_hint){segment, limit.offset_next, limit.at_bytes, 0, 0, -1});
+    checked->copy = copy;
+    return true;
 }
 
 /* Answer the read from one segment. LOG_NOT_FOUND: try the next segment. */
 static int read_segment(struct log *log,
                         struct segment *segment,
                         const struct log_read *in,
-                        struct log_range *out)
+                        struct log_range *out,
+                        struct log_checked_read *checked)
 {
-    struct batch_search first = {.offset = in->offset};
-    struct read_limit limit;
+    struct read_plan plan;
+    const struct batch_search *first = &plan.first;
     bool held = segment->file != NULL && segment->file->ranges > 0;
     if (!in->min_one && !held && !log_files_admit_range(log->logs)) return LOG_OK; /* Empty. */
     int result = segment_file(segment, false);
-    if (result == LOG_OK && log->logs->options.ack == LOG_ACK_SYNC)
+    if (result != LOG_OK) return result;
+    if (log->logs->options.ack == LOG_ACK_SYNC)
         io_device_limit_reads(log->logs->io, log->directory->device, segment->file->file);
-    if (result == LOG_OK) result = read_find_first(log, segment, &first, in->max_bytes);
-    if (result != LOG_OK) return result;
+    if (checked == NULL || !checked->may_copy || !plan_by_copy(segment, in, &plan, checked))
+        result = plan_by_headers(segment, in, &plan, checked);
     /* Empty: the batch is above the limit. */
-    if (first.base_offset >= in->offset_end) return LOG_OK;
-    uint32_t max_bytes = in->min_one ? MAX(in->max_bytes, first.batch_bytes) : in->max_bytes;
-    result = read_end(log, segment, in->offset_end, &limit);
-    struct read_limit end = limit;
-    if (result == LOG_OK) result = read_cut(log, segment, &first, max_bytes, &limit);
-    if (is_damage(result) && first.last_offset < in->offset_end) {
-        /* A later batch is corrupt. Return one batch at a time until the reader reaches it. */
-        log_suspect(log, segment->base);
-        limit.at_bytes = first.at_bytes + (first.batch_bytes <= max_bytes ? first.batch_bytes : 0);
-        limit.offset_next = first.last_offset + 1;
-        result = LOG_OK;
-    }
-    if (result != LOG_OK) return result;
+    if (result != LOG_OK || first->base_offset >= in->offset_end) return result;
 
-    out->offset_first = first.base_offset;
-    out->first_batch_bytes = first.batch_bytes;
-    out->available_bytes = end.at_bytes - MIN(first.at_bytes, end.at_bytes);
-    out->continues = end.offset_next < in->offset_end;
-    if (limit.at_bytes <= first.at_bytes) {
-        out->batch_too_big = first.batch_bytes;
+    out->offset_first = first->base_offset;
+    out->first_batch_bytes = first->batch_bytes;
+    out->available_bytes = plan.end.at_bytes - MIN(first->at_bytes, plan.end.at_bytes);
+    out->continues = plan.end.offset_next < in->offset_end;
+    if (plan.limit.at_bytes <= first->at_bytes) {
+        out->batch_too_big = first->batch_bytes;
         return LOG_OK;
     }
     log_file_hold(segment->file);
     if (segment->file->ranges++ == 0) log->logs->files->in_ranges++;
     out->hold = segment->file;
     out->file = segment->file->file;
-    out->at_bytes = first.at_bytes;
-    out->size_bytes = limit.at_bytes - first.at_bytes;
-    out->offset_next = limit.offset_next;
-    if (segment->epochs != SEGMENT_EPOCHS_DIFFER && log->kind == LOG_KIND_REPLICA)
-        out->epochs = epochs_of_range(&log->epochs, first.last_offset, limit.offset_next);
+    out->at_bytes = first->at_bytes;
+    out->size_bytes = plan.limit.at_bytes - first->at_bytes;
+    out->offset_next = plan.limit.offset_next;
+    out->epochs = read_check_epochs(segment, first->last_offset, plan.limit.offset_next);
     return LOG_OK;
 }
 
-int log_read(struct log *log, const struct log_read *in, struct log_range *out)
+static int read_segments(struct log *log,
+                         const struct log_read *in,
+                         struct log_range *out,
+                         struct log_checked_read *checked);
+
+static int read_log(struct log *log,
+                    const struct log_read *in,
+                    struct log_range *out,
+                    struct log_checked_read *checked)
 {
     *out = (struct log_range){.offset_first = in->offset, .offset_next = in->offset};
     int usable = log_open(log);
     if (usable != LOG_OK) return usable;
     if (in->offset < log->start || in->offset > log->end) return LOG_E_OUT_OF_RANGE;
     if (in->offset < log->local_start) return LOG_E_REMOTE;
-    return log_read_segments(log, in, out);
+    return read_segments(log, in, out, checked);
+}
+
+int log_read(struct log *log, const struct log_read *in, struct log_range *out)
+{
+    return read_log(log, in, out, NULL);
+}
+
+int log_read_checked(struct log *log,
+                     const struct log_read *in,
+                     struct log_range *out,
+                     struct log_checked_read *checked)
+{
+    *checked = (struct log_checked_read){.may_copy = checked->may_copy};
+    return read_log(log, in, out, checked);
 }
 
 int log_read_header(struct log *log, int64_t offset, struct batch_header *out)
@@ -524,7 +696,10 @@ static bool suspect_gap(struct log *log, int64_t start, int64_t end)
                                  .start = lost.start, .end = lost.end, .place = LOG_LOSS_HOLE});
 }
 
-int log_read_segments(struct log *log, const struct log_read *in, struct log_range *out)
+static int read_segments(struct log *log,
+                         const struct log_read *in,
+                         struct log_range *out,
+                         struct log_checked_read *checked)
 {
     *out = (struct log_range){.offset_first = in->offset, .offset_next = in->offset};
     struct log_read read = *in;
@@ -540,7 +715,7 @@ int log_read_segments(struct log *log, const struct log_read *in, struct log_ran
         struct segment *segment = log->segments[at];
         if (segment->base >= read.offset_end) break;
         if (segment->written_bytes == 0) continue;
-        int result = read_segment(log, segment, &read, out);
+        int result = read_segment(log, segment, &read, out, checked);
         if (is_damage(result) || result == -ENOENT) log_suspect(log, segment->base);
         if (result == LOG_OK && UNLIKELY(out->offset_first > in->offset) &&
             suspect_gap(log, MAX(in->offset, log->local_start), out->offset_first) &&
@@ -552,6 +727,11 @@ int log_read_segments(struct log *log, const struct log_read *in, struct log_ran
         if (result != LOG_NOT_FOUND) return result;
     }
     return barred ? LOG_E_DAMAGED : LOG_OK; /* Only a gap lies before the damaged range. */
+}
+
+int log_read_segments(struct log *log, const struct log_read *in, struct log_range *out)
+{
+    return read_segments(log, in, out, NULL);
 }
 
 bool log_segment_age(const struct log *log, uint32_t index, int64_t *base, int64_t *modified_ms)

@@ -126,6 +126,8 @@ static bool write_finish(struct log_write *write)
     assert(write->at_bytes == segment->written_bytes);
     enum log_write_path path = log_journal_add(write);
     if (path == LOG_WRITE_WAITS) return false;
+    if (log->kind != LOG_KIND_FUTURE)
+        trust_note_write(&write->file->trust, segment->written_bytes, io_now_ms(log->logs->io));
     segment->written_bytes += write->size_bytes;
     segment->written_end = write->offset_end;
     directory->removals.written_bytes += write->size_bytes;

@@ -12,14 +12,13 @@ enum {
 };
 
 struct batch_search {
-    bool by_position;        /* Find by `position` instead of by `offset`. */
-    uint32_t position;       /* The first batch that ends after this byte is wanted. */
-    int64_t offset;          /* The first batch whose last offset is at least this is wanted. */
-    int64_t expect_last;     /* The offset of the index entry at the start, or -1. */
-    int64_t least;           /* No base offset is lower. */
-    int64_t end;             /* All batches end below this offset; 0: not known. */
-    bool verify;             /* Check the CRC of the batch with `offset`. */
-    uint32_t prefetch_bytes; /* A lookup job first reads this much before `at_bytes`. */
+    bool by_position;    /* Find by `position` instead of by `offset`. */
+    uint32_t position;   /* The first batch that ends after this byte is wanted. */
+    int64_t offset;      /* The first batch whose last offset is at least this is wanted. */
+    int64_t expect_last; /* The offset of the index entry at the start, or -1. */
+    int64_t least;       /* No base offset is lower. */
+    int64_t end;         /* All batches end below this offset; 0: not known. */
+    bool verify;         /* Check the CRC of the batch with `offset`. */
 
     /* The batch that was found. */
     uint32_t at_bytes;

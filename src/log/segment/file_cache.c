@@ -82,6 +82,7 @@ void log_file_release(struct log_file *file)
     list_remove(&file->lru);
     file->logs->files->count--;
     io_disk_close(file->logs->io, file->file);
+    trust_free(&file->trust, file->logs->mem);
     mem_put(file->logs->mem, file, sizeof(*file));
 }
 

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "log/segment/segment.h"
+#include "log/segment/trust.h"
 #include "log/shard/shard.h"
 
 /* Reference counted: by its segment while that keeps it, and by each range, write and job. */
@@ -19,6 +20,7 @@ struct log_file {
     uint32_t written_back_bytes; /* See directory/journal_write_back.h. */
     struct list lru;             /* On file_cache.lru. */
     struct segment *segment;     /* NULL: it is open only for its remaining readers. */
+    struct trust trust;
 };
 
 struct file_cache {

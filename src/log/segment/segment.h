@@ -68,7 +68,6 @@ struct segment {
     int64_t jitter_ms;
 
     uint32_t compactions;   /* How often compaction has replaced its files since the load. */
-    uint32_t missed_bytes;  /* Where the end of a read last missed the page cache; 0: never. */
     uint32_t checked_bytes; /* Written when its name was last checked (directory/presence.h). */
     uint32_t resume_bytes;  /* The size at its last resume point (recovery/resume.c). */
     uint32_t resume_count;  /* Producer snapshots above its base. */

@@ -5,7 +5,6 @@ from pathlib import Path
 
 from batches import Batch, batch, record, split
 from dohle import check_dohle, retry_if_deleted, segment_bytes
-from kmsg import Connection
 from nodes import wait_for
 from replicas import Partition, produced
 
@@ -31,7 +30,7 @@ def now_ms():
 def append(partition, leader, batches):
     """Only the last request waits for the followers."""
     partition.produce(leader, batches[0])
-    with Connection(partition.cluster[leader].port) as link:
+    with partition.cluster[leader].connect() as link:
         for data in batches[1:]:
             request = partition.produce_request(data, -1 if data is batches[-1] else 1)
             assert produced(link.ask("Produce", 11, request))["ErrorCode"] == 0
