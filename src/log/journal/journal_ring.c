@@ -512,9 +512,11 @@ static int write_commit(struct journal_ring *ring, struct io *io)
         error = journal_write_commit(io, ring->file, on_disk, commit->position, &commit->buffer);
     if (error == 0)
         error = journal_write_empty(io, ring->file, ring->file_sectors, commit->file_sectors);
+    if (error == 0) error = write_erasure(ring, io);
+    /* Last, because a postponed commit may choose another header, or none. */
     if (error == 0 && changes_header(ring))
         error = journal_write_header(io, ring->file, &commit->header);
-    return error < 0 ? error : write_erasure(ring, io);
+    return error;
 }
 
 /* An error proves nothing, and the next check follows soon. */
