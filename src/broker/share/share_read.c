@@ -151,7 +151,7 @@ static bool offer(struct pass *pass, const struct batch_header *batch, uint64_t 
 /* A scan checks no CRC in a very large batch. Returns as log_read_checked(). */
 static int check_large_batch(const struct pass *pass, const struct batch_header *batch)
 {
-    struct log_read read = {MAX(batch->base_offset, pass->offset), pass->offset_end,
+    struct log_read read = {MAX(batch->base_offset, pass->offset), pass->range.offset_next,
                             .min_one = true};
     struct log_range range;
     int result = log_read_checked(pass->partition->wait.replica->log, &read, &range,
