@@ -23,6 +23,7 @@
 #include "gen/vote_response.h"
 #include "log/format/disk.h"
 #include "log/format/scan.h"
+#include "log/log_checked_read.h"
 #include "sys/memory.h"
 
 #define RAFT_SNAPSHOT_PIECE_BYTES                                                                  \
@@ -73,7 +74,7 @@ static int raft_read(struct raft *raft, const struct quorum_read *read, struct l
                           .max_bytes = MIN(read->max_bytes, RAFT_FETCH_BYTES),
                           .min_one = true};
     if (read->offset >= read->offset_end) return LOG_OK;
-    return log_read(raft->log, &in, range);
+    return log_read_checked(raft->log, &in, range, &(struct log_checked_read){0});
 }
 
 /* The fetcher would wait for ever, although a majority of the voters has what is committed. */
@@ -136,7 +137,7 @@ static bool raft_fetch_try(struct raft_fetch *fetch, bool last)
     }
     if (!empty) {
         struct view records = records_of(raft, request, &range);
-        /* log_read() leaves the CRCs of a range that is copied to its caller. */
+        /* The batches may have been trusted without a check. */
         if (!records.external && records.size > 0 && scan_intact_bytes(records, &range) == 0)
             resign_if_damaged(raft, &moment.event, read.offset, LOG_E_DAMAGED);
         response->responses.items[0].partitions.items[0].records = records;
