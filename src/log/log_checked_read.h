@@ -9,11 +9,15 @@
 #define LOG_COPY_BYTES_MAX (120U * 1024U)
 
 struct log_checked_read {
-    bool may_copy; /* Set by the caller. */
+    /* Set by the caller. */
+    bool may_copy;
+    bool starts_no_job; /* No LOG_EVENT_READY need follow a LOG_LATER. */
+
     /* Begins with the bytes of the range, if they had to be read anyway; otherwise NULL. The caller
      * releases it. */
     struct buf *copy;
     uint32_t checked_bytes; /* What the shard itself has checked in this call. */
+    uint32_t awaited_bytes; /* With LOG_LATER: what must be checked by a job. */
 };
 
 /* As log_read(), but each batch of the range has been written or checked within the last second:

@@ -147,6 +147,7 @@ struct fetch_part {
     /* Progress of a read. */
     uint32_t read_next;
     struct fetch_budget budget;
+    uint32_t awaited_bytes[LOG_DIRS_MAX]; /* What its items wait for from each log directory. */
 
     /* Only for the home shard. */
     uint32_t merge_next; /* Its first item that is not in fetch.items yet. */

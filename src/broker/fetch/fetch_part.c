@@ -236,6 +236,7 @@ static void read_begin(struct shard *shard, struct request *request)
     part->request = request;
     part->read_next = part->merge_next;
     part->budget = fetch->budget;
+    memset(part->awaited_bytes, 0, sizeof(part->awaited_bytes));
     if (fetch->phase == FETCH_READING) {
         fetch_part_release(part);
         part->released = part->acls_changed = false;

@@ -200,19 +200,24 @@ static int16_t check_divergence(struct fetch_item *item)
     return KAFKA_NONE;
 }
 
-/* A copy stays in memory until it is sent, so a part makes only one. */
+/* A copy stays in memory until it is sent, so a part makes only one. It asks each disk for no more
+ * than a response holds: the first of those items to be ready wakes the part, which reads again. */
 int fetch_item_read_range(struct fetch_item *item, const struct log_read *read)
 {
-    const struct fetch_part *part = item->part;
+    struct fetch_part *part = item->part;
     struct replica *replica = item->wait.replica;
-    struct log_checked_read checked = {.may_copy = read->max_bytes <= LOG_COPY_BYTES_MAX &&
-                                                   part->budget.bytes == 0 &&
-                                                   !response_memory_is_low(part->node)};
+    uint32_t *awaited_bytes = &part->awaited_bytes[log_directory(replica->log)];
+    struct log_checked_read checked = {
+        .may_copy = read->max_bytes <= LOG_COPY_BYTES_MAX && part->budget.bytes == 0 &&
+                    !response_memory_is_low(part->node),
+        .starts_no_job = *awaited_bytes > part->fetch->max_bytes,
+    };
     item->remote = (struct tier_range){0};
     int result = log_read_checked(replica->log, read, &item->range, &checked);
     if (result == LOG_E_REMOTE)
         return tier_read_records(replica, read, &item->range, &item->remote);
     item->copy = checked.copy;
+    if (!checked.starts_no_job) *awaited_bytes += checked.awaited_bytes;
     slice_spend(part->node->shard, checked.checked_bytes / CHECKED_BYTES_PER_UNIT);
     return result;
 }

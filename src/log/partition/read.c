@@ -373,9 +373,11 @@ static int read_check_batches(struct segment *segment,
         .base_offset = first->base_offset,
         .to_bytes = first->at_bytes + MIN(max_bytes, limit->at_bytes - first->at_bytes),
         .end_bytes = limit->at_bytes,
+        .starts_no_job = checked->starts_no_job,
     };
     int result = read_check(segment, &check);
     checked->checked_bytes += check.checked_bytes;
+    if (result == LOG_LATER) checked->awaited_bytes = check.to_bytes - check.from_bytes;
     if (is_damage(result)) {
         log_warn(segment->log->logs, result < 0 ? result : -EBADMSG, "read a record batch from",
                  segment_path(segment).text);
@@ -618,7 +620,8 @@ int log_read_checked(struct log *log,
                      struct log_range *out,
                      struct log_checked_read *checked)
 {
-    *checked = (struct log_checked_read){.may_copy = checked->may_copy};
+    *checked = (struct log_checked_read){.may_copy = checked->may_copy,
+                                         .starts_no_job = checked->starts_no_job};
     return read_log(log, in, out, checked);
 }
 

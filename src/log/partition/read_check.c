@@ -32,6 +32,9 @@
 /* Nor for this long after the device has delayed a commit. */
 #define AHEAD_YIELD_MS 50
 
+/* A reader that has not come back for a job's result by then has given up. */
+#define DEFERRED_MS 60000
+
 /* ---- checking, on any thread ----------------------------------------------------------------- */
 
 /* Batches of one leader epoch. */
@@ -273,6 +276,12 @@ static bool has_failed_at(const struct log_file *file, uint32_t at_bytes)
            checks->failure.until_ms > io_now_ms(file->logs->io);
 }
 
+static bool has_deferred(const struct log_file *file)
+{
+    const struct trust_checks *checks = file->trust.checks;
+    return checks != NULL && checks->deferred_until_ms > io_now_ms(file->logs->io);
+}
+
 /* LOG_LATER, also if the file's other jobs must end first; LOG_E_MEMORY; or LOG_E_DAMAGED. Jobs
  * that only read ahead leave half of the slots to the others. */
 static int job_start(struct segment *segment, const struct read_check *check, uint32_t goal_bytes)
@@ -299,9 +308,15 @@ static int job_start(struct segment *segment, const struct read_check *check, ui
     checks->jobs[slot] = job;
     log_file_hold(job->file);
     log->holds++;
-    if (step_start(job)) return LOG_LATER;
-    job_free(job);
-    return LOG_E_DAMAGED;
+    if (!step_start(job)) {
+        job_free(job);
+        return LOG_E_DAMAGED;
+    }
+    if (check->intact_bytes < check->to_bytes && !has_deferred(segment->file)) {
+        checks->deferred_bytes = check->from_bytes;
+        checks->deferred_until_ms = io_now_ms(log->logs->io) + DEFERRED_MS;
+    }
+    return LOG_LATER;
 }
 
 /* ---- a read ---------------------------------------------------------------------------------- */
@@ -312,10 +327,13 @@ static int check_needed(struct segment *segment, struct read_check *check)
     struct log_file *file = segment->file;
     const struct trust_checks *checks = file->trust.checks;
     uint32_t until_bytes = MIN(check->to_bytes, check->intact_bytes + SHARD_BYTES_MAX);
-    /* The reader has come back too late for a job's result, and might do so every time. */
-    bool is_late = checks != NULL && checks->deferred_bytes == check->from_bytes + 1;
+    /* A reader may come back too late for a job's result, and do so every time. Only one of them is
+     * remembered, so meanwhile all make do with what the shard can check. */
+    bool may_be_late = has_deferred(file);
+    bool is_late = may_be_late && checks->deferred_bytes == check->from_bytes;
     int result = LOG_LATER;
-    if ((is_late || until_bytes == check->to_bytes) && !has_failed_at(file, check->intact_bytes))
+    if ((may_be_late || until_bytes == check->to_bytes) &&
+        !has_failed_at(file, check->intact_bytes))
         result = check_cached(segment, check, until_bytes, is_late ? UINT32_MAX : SHARD_BYTES_MAX);
     if (result != LOG_LATER || !has_failed_at(file, check->intact_bytes)) return result;
     file->trust.checks->failure.until_ms = 0;
@@ -333,7 +351,7 @@ static bool wants_job_ahead(const struct log_file *file,
            !has_failed_at(file, check->intact_bytes);
 }
 
-int read_check(struct segment *segment, struct read_check *check)
+static int check_or_defer(struct segment *segment, struct read_check *check)
 {
     struct log_file *file = segment->file;
     struct trust_range trusted =
@@ -342,9 +360,6 @@ int read_check(struct segment *segment, struct read_check *check)
     check->offset_end =
         trusted.to_bytes > check->from_bytes ? trusted.offset_end : check->base_offset;
     struct trust_checks *checks = file->trust.checks;
-    if (checks != NULL && checks->deferred_bytes == check->from_bytes + 1 &&
-        check->intact_bytes >= check->to_bytes)
-        checks->deferred_bytes = 0;
     if (check->intact_bytes >= check->end_bytes) return LOG_OK;
 
     uint64_t reads_bytes = (uint64_t)AHEAD_READS_MAX * (check->to_bytes - check->from_bytes);
@@ -359,8 +374,15 @@ int read_check(struct segment *segment, struct read_check *check)
     int result = check->intact_bytes >= check->to_bytes ? LOG_OK : check_needed(segment, check);
     if (result == LOG_OK && wants_job_ahead(file, check, goal_bytes))
         (void)job_start(segment, check, goal_bytes);
-    if (result != LOG_LATER) return result;
-    result = job_start(segment, check, goal_bytes);
-    if (result == LOG_LATER) file->trust.checks->deferred_bytes = check->from_bytes + 1;
+    if (result != LOG_LATER || check->starts_no_job) return result;
+    return job_start(segment, check, goal_bytes);
+}
+
+int read_check(struct segment *segment, struct read_check *check)
+{
+    int result = check_or_defer(segment, check);
+    struct trust_checks *checks = segment->file->trust.checks;
+    if (result != LOG_LATER && checks != NULL && checks->deferred_bytes == check->from_bytes)
+        checks->deferred_until_ms = 0;
     return result;
 }

@@ -11,6 +11,7 @@ struct read_check {
     int64_t base_offset; /* and its base offset. */
     uint32_t to_bytes;   /* Each batch that begins below this position is needed. */
     uint32_t end_bytes;  /* The reader may later read up to here. */
+    bool starts_no_job;
 
     /* The batches from `from_bytes` to here are intact. Unless it is below `to_bytes`, `offset_end`
      * means nothing. */
@@ -22,7 +23,7 @@ struct read_check {
 /* The segment's file must be open.
  *
  * - LOG_OK: at least the first batch is intact.
- * - LOG_LATER: a job checks them, and LOG_EVENT_READY follows.
+ * - LOG_LATER: a job must check them. Except with `starts_no_job`, LOG_EVENT_READY follows.
  * - LOG_E_DAMAGED, LOG_E_MEMORY, -errno: about the batch at `intact_bytes`. */
 MUST_USE int read_check(struct segment *segment, struct read_check *check);
 

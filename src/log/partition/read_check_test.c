@@ -229,6 +229,41 @@ static void a_reader_that_returns_after_the_trust_has_expired_gets_records(void 
     assert_int_equal(try_read(f, 0, 8 * MIB), 4 * MIB);
 }
 
+static void two_readers_that_return_too_late_both_get_records(void **state)
+{
+    struct fixture *f = *state;
+    fill_old(f, 2048);
+    assert_int_equal(try_read(f, 0, 8 * MIB), -LOG_LATER);
+    int64_t second = try_read(f, 1024, 8 * MIB);
+    let_trust_expire(f);
+    let_trust_expire(f);
+    assert_int_equal(try_read(f, 0, 8 * MIB), 4 * MIB);
+    assert_int_equal(second > 0 ? second : try_read(f, 1024, 8 * MIB), 4 * MIB);
+}
+
+static void a_very_large_batch_waits_for_a_free_job(void **state)
+{
+    struct fixture *f = *state;
+    for (uint32_t i = 0; i <= TRUST_JOBS; i++)
+        rig_fill(f->rig, f->log, 1, 5 * MIB);
+    let_trust_expire(f);
+    for (uint32_t i = 0; i <= TRUST_JOBS; i++)
+        assert_int_equal(try_read(f, i, 1), -LOG_LATER);
+    assert_int_equal(try_read(f, TRUST_JOBS, 1), -LOG_LATER);
+    finish_jobs(f);
+}
+
+static void a_read_can_decline_a_job(void **state)
+{
+    struct fixture *f = *state;
+    fill_old(f, 1024);
+    f->checked.starts_no_job = true;
+    assert_int_equal(try_read(f, 0, 5 * MIB), -LOG_LATER);
+    assert_int_equal(f->checked.awaited_bytes, 5 * MIB);
+    assert_int_equal(f->rig->logs->in_flight, 0);
+    assert_int_equal(try_read(f, 0, MIB), MIB);
+}
+
 /* A read that is too large for the shard makes the file count as cold. */
 static void a_job_runs_ahead_only_of_a_sequential_reader(void **state)
 {
@@ -305,6 +340,9 @@ int main(void)
         TEST_WITH_MISSES(a_read_ends_before_an_unreadable_sector),
         TEST(a_job_checks_a_very_large_batch),
         TEST(a_reader_that_returns_after_the_trust_has_expired_gets_records),
+        TEST(two_readers_that_return_too_late_both_get_records),
+        TEST(a_very_large_batch_waits_for_a_free_job),
+        TEST(a_read_can_decline_a_job),
         TEST(a_job_runs_ahead_only_of_a_sequential_reader),
         TEST(no_job_reads_ahead_after_a_delayed_commit),
         TEST(a_truncation_ends_the_trust_and_the_job),

@@ -30,7 +30,8 @@ struct trust_checks {
     int64_t cold_until_ms;              /* Until then, sequential readers get a job ahead. */
     int64_t yield_until_ms;             /* Until then, no job reads ahead. */
     uint32_t delayed_syncs;             /* The device's count when it was last compared. */
-    uint32_t deferred_bytes;            /* 1 + the start of the last read that was left to a job. */
+    uint32_t deferred_bytes;            /* The start of a read that was left to a job, */
+    int64_t deferred_until_ms;          /* and until when its reader is expected back. */
     struct {
         int64_t until_ms;
         uint32_t at_bytes;
