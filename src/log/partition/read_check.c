@@ -20,7 +20,7 @@
 #define SHARD_WINDOW_BYTES (64U * 1024U)
 
 /* Other reads of the disk wait for one step of a job. */
-#define STEP_BYTES (1024U * 1024U)
+#define STEP_BYTES (2U * 1024U * 1024U)
 
 /* A job is no further ahead than the reader has come in the last second, and than these limits. */
 #define AHEAD_BYTES_MAX (8U * 1024U * 1024U)
@@ -174,6 +174,7 @@ struct check_job {
     struct io_op op;
     struct memory_share memory;
     struct piece piece; /* The step that is running. */
+    struct io_device *device;
 
     /* The shard's. */
     struct log *log;
@@ -193,12 +194,17 @@ static bool may_read_ahead(const struct log *log, struct trust_checks *checks)
            log->logs->in_flight < AHEAD_IN_FLIGHT_MAX;
 }
 
+/* A slow device counts each read as a task. On a fast one, the step is a task: the commits that it
+ * delays would otherwise make the device count as slow, which ends the kernel's readahead. */
 static int64_t step_run(struct io *io, void *argument)
 {
     struct check_job *job = argument;
     struct scan scan;
     piece_scan_begin(&scan, &job->piece, io, &job->memory.mem, SCAN_WINDOW_LARGE);
+    bool is_task = !io_device_is_slow(job->device);
+    if (is_task) io_device_begin(job->device);
     int result = check_batches(&scan, &job->piece, UINT32_MAX);
+    if (is_task) io_device_end(job->device);
     scan_end(&scan);
     return result;
 }
@@ -296,6 +302,7 @@ static int job_start(struct segment *segment, const struct read_check *check, ui
     struct check_job *job = mem_take(log->logs->mem, sizeof(*job));
     if (job == NULL) return LOG_E_MEMORY;
     *job = (struct check_job){.piece = piece_after(check),
+                              .device = log->directory->device,
                               .log = log,
                               .file = segment->file,
                               .slot = slot,

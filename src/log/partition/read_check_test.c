@@ -17,6 +17,7 @@ struct fixture {
     struct rig *rig;
     struct log *log;
     uint64_t reads, read_bytes, read_end; /* Of the segment. */
+    uint64_t task_reads;                  /* Those while the device had a background task. */
     struct log_checked_read checked;      /* Of the last read. */
 };
 
@@ -25,6 +26,7 @@ static void count_read(void *context, const struct sim_trace *trace)
     struct fixture *f = context;
     if (strcmp(trace->kind, "read") != 0 || strstr(trace->name, ".log") == NULL) return;
     f->reads++;
+    f->task_reads += f->log != NULL && f->log->directory->device->tasks > 0;
     f->read_bytes += trace->size;
     f->read_end = MAX(f->read_end, trace->offset + trace->size);
 }
@@ -63,6 +65,7 @@ static int set_up_with_misses(void **state)
 static int tear_down(void **state)
 {
     struct fixture *f = *state;
+    f->log = NULL;
     rig_stop(f->rig);
     sim_world_free(f->world);
     free(f->rig);
@@ -301,6 +304,16 @@ static void no_job_reads_ahead_after_a_delayed_commit(void **state)
     assert_int_equal(f->rig->logs->in_flight, 1);
 }
 
+static void a_job_is_a_task_of_the_device(void **state)
+{
+    struct fixture *f = *state;
+    fill_old(f, 1024);
+    assert_int_equal(read_at(f, 0, 5 * MIB), 5 * MIB);
+    finish_jobs(f);
+    assert_true(f->task_reads > 0);
+    assert_int_equal(f->log->directory->device->tasks, 0);
+}
+
 static void truncated(struct log_task *task)
 {
     task->done = NULL;
@@ -345,6 +358,7 @@ int main(void)
         TEST(a_read_can_decline_a_job),
         TEST(a_job_runs_ahead_only_of_a_sequential_reader),
         TEST(no_job_reads_ahead_after_a_delayed_commit),
+        TEST(a_job_is_a_task_of_the_device),
         TEST(a_truncation_ends_the_trust_and_the_job),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
