@@ -1,17 +1,10 @@
 /* fetch_wait.c - see fetch_wait.h. */
 #include "core/fetch_wait.h"
 
-void fetch_findings_add_records(struct fetch_findings *sum, int64_t delay_until_ms)
-{
-    sum->delay_until_ms =
-        sum->has_records ? MIN(sum->delay_until_ms, delay_until_ms) : delay_until_ms;
-    sum->has_records = true;
-}
-
 void fetch_findings_add(struct fetch_findings *sum, const struct fetch_findings *findings)
 {
     sum->available_bytes += findings->available_bytes;
-    if (findings->has_records) fetch_findings_add_records(sum, findings->delay_until_ms);
+    sum->has_records |= findings->has_records;
     sum->backlog |= findings->backlog;
     sum->urgent |= findings->urgent;
     sum->opening |= findings->opening;
@@ -41,10 +34,8 @@ int64_t fetch_respond_at_ms(const struct fetch_wait *wait,
     if (findings->urgent) return now_ms;
     /* A partition that is still loading does not delay the records of the others. */
     if (findings->has_records) {
-        if (findings->backlog) return now_ms;
-        if (findings->available_bytes < wait->min_bytes) return wait->until_ms;
-        if (findings->available_bytes >= FETCH_DELAY_BYTES) return now_ms;
-        return MAX(MIN(findings->delay_until_ms, wait->until_ms), now_ms);
+        bool enough = findings->backlog || findings->available_bytes >= wait->min_bytes;
+        return enough ? now_ms : wait->until_ms;
     }
     if (findings->confirming) return wait->disk_until_ms;
     if (findings->opening) return MAX(wait->disk_until_ms, wait->until_ms);

@@ -13,9 +13,6 @@
  * long. Without any delay, a consumer with other busy partitions would never get its error. */
 #define FETCH_SLOW_BARRIER_MS 500
 
-/* A response of this size is worth a follower's sync, so it waits for no further batches. */
-#define FETCH_DELAY_BYTES (UINT64_C(256) * 1024)
-
 /* What some partitions offer to a request. Zero: nothing. */
 struct fetch_findings {
     /* Bytes in the log that the request may read, as stored. Each partition counts up to its own
@@ -28,8 +25,6 @@ struct fetch_findings {
     bool downloading; /* Records in remote storage are. */
     bool confirming;  /* An error waits for a leadership barrier (core/replication/partition.h). */
     int64_t barrier_since_ms; /* The latest partition_barrier_since_ms() of those partitions. */
-    /* Until when all partitions with records expect more (core/replication/producer_window.h). */
-    int64_t delay_until_ms;
 
     /* Sets of log directories, with one bit for each index. */
     uint32_t readable_directories; /* They have records that the request may read. */
@@ -44,9 +39,6 @@ struct fetch_wait {
     int64_t disk_until_ms;   /* End of the wait for this node's disk, or for a barrier. */
     int64_t remote_until_ms; /* End of the wait for remote storage. */
 };
-
-/* A partition has records for the response. */
-void fetch_findings_add_records(struct fetch_findings *sum, int64_t delay_until_ms);
 
 void fetch_findings_add(struct fetch_findings *sum, const struct fetch_findings *findings);
 

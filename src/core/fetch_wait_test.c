@@ -100,40 +100,12 @@ static void every_wait_ends_after_at_most_two_timers(void **state)
     }
 }
 
-static void a_delay_needs_every_partition_with_records(void **state)
-{
-    static const struct {
-        struct fetch_findings other;
-        int64_t at_ms;
-    } rows[] = {
-        {{0},                                              NOW + 5},
-        {{.has_records = true, .delay_until_ms = NOW + 9}, NOW + 5},
-        {{.has_records = true, .delay_until_ms = NOW + 2}, NOW + 2},
-        {{.has_records = true, .delay_until_ms = NOW - 1}, NOW    },
-        {{.has_records = true},                            NOW    },
-        {{.urgent = true},                                 NOW    },
-        {{.backlog = true},                                NOW    },
-        {{.available_bytes = FETCH_DELAY_BYTES},           NOW    },
-    };
-    const struct fetch_findings delayed = {
-        .has_records = true, .available_bytes = 100, .delay_until_ms = NOW + 5};
-    for (size_t i = 0; i < 2 * ARRAY_SIZE(rows); i++) {
-        struct fetch_findings sum = {0};
-        fetch_findings_add(&sum, i % 2 == 0 ? &delayed : &rows[i / 2].other);
-        fetch_findings_add(&sum, i % 2 == 0 ? &rows[i / 2].other : &delayed);
-        assert_int_equal(fetch_respond_at_ms(&for_100, &sum, NOW), rows[i / 2].at_ms);
-    }
-    assert_int_equal(fetch_respond_at_ms(&(struct fetch_wait){.until_ms = NOW}, &delayed, NOW),
-                     NOW);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_finding_has_its_deadline),
         cmocka_unit_test(a_slow_sync_delays_only_its_own_directory),
         cmocka_unit_test(a_slow_barrier_delays_only_its_own_partition),
-        cmocka_unit_test(a_delay_needs_every_partition_with_records),
         cmocka_unit_test(every_wait_ends_after_at_most_two_timers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -87,7 +87,6 @@ struct fetch_item {
     bool opening;          /* The log, or its remote data, is not in memory yet. */
     bool unsynced;         /* Acknowledged records after `range` wait for a sync. */
     bool confirming; /* `barrier` is pending, and `error` applies only if the wait ends first. */
-    bool partial;    /* A follower's `range` lacks batches that the producers are about to send. */
     bool moved;      /* The client does not know its high watermark or log start offset. */
 
     /* The partition's entry in the response. The home shard may change these between reads. */
@@ -325,11 +324,7 @@ int16_t fetch_follower_read(struct fetch_item *item, struct log_read *read);
 /* Whether a follower must hear of a change although there are no records for it. */
 bool fetch_follower_behind(const struct fetch_partition *cached, const struct replica *replica);
 
-/* Until when a follower's item, which has records, waits for more. 0: it does not. Sets `partial`.
- */
-int64_t fetch_follower_delay(struct fetch_item *item);
-
-/* Count the item's records against the leader throttle, and note a delay that was in vain. */
+/* Count the item's records against the leader throttle. */
 void fetch_follower_sent(const struct fetch_item *item);
 
 /* Name the partition's leader in a response with an error (KIP-951). `topic` may be NULL. */

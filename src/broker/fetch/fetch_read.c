@@ -332,7 +332,7 @@ static void add_directory(const struct fetch_item *item, struct fetch_part *part
     findings->sync_started_ms = MAX(findings->sync_started_ms, started_ms);
 }
 
-static void add_findings(struct fetch_item *item, struct fetch_part *part)
+static void add_findings(const struct fetch_item *item, struct fetch_part *part)
 {
     const struct log_range *range = &item->range;
     struct fetch_findings *findings = &part->findings;
@@ -342,9 +342,7 @@ static void add_findings(struct fetch_item *item, struct fetch_part *part)
         part->first_rank = item->rank;
         part->oversize_bytes = range->size_bytes - MIN(available, range->size_bytes);
     }
-    if (range->size_bytes > 0)
-        fetch_findings_add_records(findings,
-                                   part->reader.replica_id >= 0 ? fetch_follower_delay(item) : 0);
+    findings->has_records |= range->size_bytes > 0;
     findings->backlog |= range->continues;
     if (item->error == KAFKA_NONE) add_directory(item, part);
     findings->urgent |= (item->error != KAFKA_NONE && !item->confirming) || item->diverging ||

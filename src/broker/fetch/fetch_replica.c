@@ -2,7 +2,6 @@
  * consumers from a follower (KIP-392), and leader hints (KIP-951). */
 #include "broker/fetch/fetch.h"
 #include "broker/replica/replica_request.h"
-#include "core/replication/producer_window.h"
 #include "gen/fetch_request.h"
 #include "gen/fetch_response.h"
 #include "log/log_heal.h"
@@ -200,24 +199,9 @@ int16_t fetch_follower_read(struct fetch_item *item, struct log_read *read)
     return KAFKA_NONE;
 }
 
-int64_t fetch_follower_delay(struct fetch_item *item)
-{
-    struct replica *replica = item->wait.replica;
-    const struct partition_member *member =
-        partition_replica(replica->state, item->part->reader.replica_id);
-    item->partial = false;
-    if (member == NULL || !member->in_isr || item->range.offset_next < item->offset_end) return 0;
-    int64_t until_us = producer_window_delay(
-        partition_producer_window(replica->state), item->wanted.fetch_offset,
-        item->offset_end < log_end_assigned(replica->log), io_now_us(replica->node->io));
-    item->partial = until_us != 0;
-    return item->partial ? until_us / 1000 + 1 : 0;
-}
-
 void fetch_follower_sent(const struct fetch_item *item)
 {
     struct replica *replica = item->wait.replica;
-    if (item->partial) producer_window_miss(partition_producer_window(replica->state));
     const struct partition_member *member =
         partition_replica(replica->state, item->part->reader.replica_id);
     if (member != NULL)

@@ -7,7 +7,6 @@
 #include "broker/replica/replica.h"
 #include "broker/replica/replica_request.h"
 #include "core/metadata/copies.h"
-#include "core/replication/producer_window.h"
 #include "log/directory/activity.h"
 #include "log/shared_ids.h"
 #include "net/limits/receive_budget.h"
@@ -27,25 +26,6 @@ static void leave_frame_if_written(struct produce_part *part)
         leave_frame(part);
 }
 
-/* Delaying a Fetch pays off only if it saves the follower a sync. */
-static void enter_window(struct produce_part *part)
-{
-    struct replica *replica = part->wait.replica;
-    if (!replica->replicated || part->produce->acks != -1 || replica->node->options.ack_replicated)
-        return;
-    part->in_window = true;
-    part->appended_us = io_now_us(replica->node->io);
-    producer_window_add(partition_producer_window(replica->state), part->appended_us);
-}
-
-static void leave_window(const struct produce_part *part)
-{
-    struct replica *replica = part->wait.replica;
-    if (!part->in_window || replica == NULL) return;
-    producer_window_release(partition_producer_window(replica->state), part->offset_end,
-                            io_now_us(replica->node->io) - part->appended_us);
-}
-
 static void produce_become(struct produce_part *part, enum produce_state state)
 {
     assert(part->state != PRODUCE_DONE);
@@ -63,7 +43,6 @@ static void produce_become(struct produce_part *part, enum produce_state state)
     batch_prepared_free(part->produce->node->mem, &part->prepared);
     if (state != PRODUCE_DONE) return;
     leave_frame(part);
-    leave_window(part);
     list_remove(&part->busy);
     replica_wait_end(&part->wait);
     assert(part->produce->pending > 0);
@@ -298,7 +277,6 @@ static void produce_appended(struct produce_part *part,
     } else {
         part->has_sequence = has_sequence(part->records);
         produce_become(part, PRODUCE_WAITING);
-        enter_window(part);
     }
     if (result == LOG_DUPLICATE) leave_frame(part);
 }

@@ -41,9 +41,8 @@ struct produce_part {
     const struct verification_guard *guard; /* NULL unless its batch is transactional. */
     struct produce_condition condition;
     struct batch_prepared prepared;
-    int64_t offset_end;  /* Of its records, once appended. */
-    uint64_t barrier;    /* While CONFIRMING. */
-    int64_t appended_us; /* Monotonic. With `in_window`. */
+    int64_t offset_end; /* Of its records, once appended. */
+    uint64_t barrier;   /* While CONFIRMING. */
     enum produce_state state;
     uint32_t restore_crc; /* With `keeps_offsets`: see RestorePosition. */
     bool needs_followers; /* While WAITING: it waits for the high watermark. */
@@ -52,7 +51,6 @@ struct produce_part {
     bool keeps_offsets;   /* It writes at given offsets. */
     bool internal;        /* Its topic belongs to a coordinator. */
     bool stored;          /* It waits only for followers. */
-    bool in_window;       /* It counts in its partition's producer_window. */
     struct produce_response_partition_produce_response *out;
 };
 

@@ -7,7 +7,6 @@
 #include "core/replication/partition.h"
 
 #include "core/disk/step_aside.h"
-#include "core/replication/producer_window.h"
 #include "gen/errors.h"
 
 /* How often a joining replica's broker is checked for having been fenced. */
@@ -36,7 +35,6 @@ struct partition {
     uint64_t barrier_ended;    /* The last one of the earlier leader epochs. */
     uint64_t barrier_proposed; /* The last one before the proposal was made. */
     int64_t barrier_last_ms;   /* When barrier_last began. */
-    struct producer_window window;
 };
 
 struct partition *partition_new(struct mem *mem, const struct partition_options *options)
@@ -57,11 +55,6 @@ struct partition *partition_free(struct partition *partition)
     mem_put(partition->mem, partition->members,
             partition->member_count * sizeof(partition->members[0]));
     return mem_put(partition->mem, partition, sizeof(*partition));
-}
-
-struct producer_window *partition_producer_window(struct partition *partition)
-{
-    return &partition->window;
 }
 
 static struct partition_member *member_find(const struct partition *p, int32_t id)
