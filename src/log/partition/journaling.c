@@ -16,6 +16,7 @@
 /* Writing so many bytes again takes about as long as the journal saves in each commit. */
 #define COMMIT_BYTES      (UINT64_C(96) * 1024)
 #define SLOW_COMMIT_BYTES (UINT64_C(512) * 1024)
+#define SLOW_LATENCY_US   1000 /* A busy local disk can count as slow for io_device_is_slow(). */
 
 /* Any device has the bandwidth to write this rate twice. */
 #define MODEST_BYTES_PER_MS (UINT64_C(16) * 1024)
@@ -102,8 +103,8 @@ static void count_rate(struct log_journal *journal, const struct log_write *writ
         /* The journal's commits and the direct ones of each shard run side by side. */
         uint64_t commits =
             MAX(journal->window_direct_commits, ended - MIN(journal->window_commits_ended, ended));
-        uint64_t commit_bytes =
-            io_device_is_slow(write->log->directory->device) ? SLOW_COMMIT_BYTES : COMMIT_BYTES;
+        bool is_slow = write->log->directory->device->latency_us >= SLOW_LATENCY_US;
+        uint64_t commit_bytes = is_slow ? SLOW_COMMIT_BYTES : COMMIT_BYTES;
         journal->bandwidth_bound =
             total_bytes - journal->window_total_bytes >=
             MAX(commits * commit_bytes, (uint64_t)elapsed_ms * MODEST_BYTES_PER_MS);
