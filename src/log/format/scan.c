@@ -38,6 +38,8 @@ static bool scan_fill(struct scan *scan, uint64_t at, uint32_t size)
     size_t needed =
         MIN(want,
             (size - keep + IO_DIRECT_BYTES - 1 + from) / IO_DIRECT_BYTES * IO_DIRECT_BYTES - from);
+    if (scan->ahead_end != 0 && from + want > scan->ahead_end)
+        want = (size_t)MAX(scan->ahead_end, from + needed) - from;
     bool careful = from < scan->careful_end;
     /* The page cache fails at least a whole page, which can be larger than a direct read. */
     bool falls_back = scan->owns_file && !scan->direct;

@@ -40,6 +40,7 @@ struct scan {
     uint64_t window_at;
     uint32_t window_bytes;
     uint64_t careful_end; /* A read has failed below this position, so it does not read ahead. */
+    uint64_t ahead_end;   /* Unless it is 0, the caller wants nothing read ahead beyond it. */
     bool cached;          /* Read only from the page cache. */
     bool direct;          /* Read past the page cache; see io_disk_read_direct(). */
     bool owns_file;       /* Nobody else uses `file`, so a failed read may be repeated directly. */

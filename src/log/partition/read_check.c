@@ -22,6 +22,10 @@
 /* Other reads of the disk wait for one step of a job. */
 #define STEP_BYTES (2U * 1024U * 1024U)
 
+/* The end of a step's last batch, if that has the Java producer's default size. Reading so much
+ * costs less than another operation of the disk. */
+#define STEP_EXTRA_BYTES (16U * 1024U)
+
 /* A job is no further ahead than the reader has come in the last second, and than these limits. */
 #define AHEAD_BYTES_MAX (8U * 1024U * 1024U)
 #define AHEAD_READS_MAX 16U
@@ -89,16 +93,18 @@ static int check_batches(struct scan *scan, struct piece *piece, uint32_t batch_
     return LOG_OK;
 }
 
-/* The window also has the header after the piece, and no more, so a small read stays small. */
+/* It reads ahead only `extra_bytes` beyond the piece, so a small read stays small. */
 static void piece_scan_begin(struct scan *scan,
                              const struct piece *piece,
                              struct io *io,
                              struct mem *mem,
+                             uint32_t extra_bytes,
                              uint32_t window_max)
 {
     uint32_t size_bytes = piece->until_bytes - piece->at_bytes;
-    scan_begin(scan, io, mem, MIN(size_bytes + IO_DIRECT_BYTES, window_max));
+    scan_begin(scan, io, mem, MIN(size_bytes + extra_bytes, window_max));
     scan_seek(scan, piece->file, piece->at_bytes, piece->end_bytes);
+    scan->ahead_end = (uint64_t)piece->until_bytes + extra_bytes;
 }
 
 /* ---- pieces, on the shard -------------------------------------------------------------------- */
@@ -156,7 +162,7 @@ static int check_cached(struct segment *segment,
     while (result == LOG_OK && piece.at_bytes < until_bytes) {
         struct scan scan;
         if (!piece_continue(&piece, segment, until_bytes)) return LOG_E_DAMAGED;
-        piece_scan_begin(&scan, &piece, logs->io, logs->mem, SHARD_WINDOW_BYTES);
+        piece_scan_begin(&scan, &piece, logs->io, logs->mem, IO_DIRECT_BYTES, SHARD_WINDOW_BYTES);
         scan.cached = true;
         result = check_batches(&scan, &piece, batch_bytes_max);
         scan_end(&scan);
@@ -200,7 +206,7 @@ static int64_t step_run(struct io *io, void *argument)
 {
     struct check_job *job = argument;
     struct scan scan;
-    piece_scan_begin(&scan, &job->piece, io, &job->memory.mem, SCAN_WINDOW_LARGE);
+    piece_scan_begin(&scan, &job->piece, io, &job->memory.mem, STEP_EXTRA_BYTES, SCAN_WINDOW_LARGE);
     bool is_task = !io_device_is_slow(job->device);
     if (is_task) io_device_begin(job->device);
     int result = check_batches(&scan, &job->piece, UINT32_MAX);

@@ -171,6 +171,14 @@ static void a_small_sequential_read_takes_one_call(void **state)
     }
 }
 
+static void a_check_reads_little_beyond_its_last_batch(void **state)
+{
+    struct fixture *f = *state;
+    fill_old(f, 100);
+    assert_int_equal(try_read(f, 0, 17 * SIZE + 1), 17 * SIZE);
+    assert_in_range(f->read_end, 17 * SIZE, 20 * SIZE);
+}
+
 static void a_read_ends_before_any_damage(void **state)
 {
     static const uint32_t places[] = {BATCH_AT_LENGTH - 1, BATCH_AT_LENGTH + 3, BATCH_AT_MAGIC - 1,
@@ -347,6 +355,7 @@ int main(void)
         TEST(old_batches_are_checked_once_a_second),
         TEST(appends_do_not_extend_the_trust_in_older_batches),
         TEST(a_small_sequential_read_takes_one_call),
+        TEST(a_check_reads_little_beyond_its_last_batch),
         TEST(a_read_ends_before_any_damage),
         TEST_WITH_MISSES(a_read_ends_before_any_damage),
         TEST(a_read_ends_before_an_unreadable_sector),
