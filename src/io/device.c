@@ -102,6 +102,5 @@ void io_device_end(struct io_device *device)
 
 void io_device_limit_reads(struct io *io, struct io_device *device, struct io_file *file)
 {
-    if (io_device_is_slow(device) && io->backend->limit_reads != NULL)
-        io->backend->limit_reads(file, device);
+    if (io->backend->limit_reads != NULL) io->backend->limit_reads(file, device);
 }

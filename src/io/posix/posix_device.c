@@ -48,9 +48,13 @@ void posix_write_back(struct io_file *file, uint64_t size)
 
 void posix_limit_reads(struct io_file *file, struct io_device *device)
 {
-    if (file->limit != NULL) return;
-    file->limit = device;
-    platform_disable_readahead(file->fd);
+    bool is_slow = io_device_is_slow(device);
+    if ((file->limit != NULL) == is_slow) return;
+    file->limit = is_slow ? device : NULL;
+    if (is_slow)
+        platform_disable_readahead(file->fd);
+    else
+        platform_enable_readahead(file->fd);
 }
 
 #define SEQUENTIAL_BYTES (UINT64_C(256) * 1024)
@@ -66,6 +70,8 @@ static bool is_sequential(const struct io_file *file, uint64_t offset)
 int64_t posix_read_limited(struct io_file *file, void *out, size_t size, uint64_t offset)
 {
     struct io_device *device = file->limit;
+    if (device == NULL) /* Another thread has just lifted it. */
+        return posix_readv(file->fd, &(struct iovec){out, size}, 1, offset);
     size_t done = 0;
     while (done < size) {
         size_t window = io_device_share_bytes(device) / 2;
@@ -121,7 +127,9 @@ int64_t posix_read_charged(struct io *io,
                            size_t size,
                            uint64_t offset)
 {
-    if (in_background_job) io_device_limit_reads(io, device_numbered(file->device), file);
+    /* It lifts no limit, because a job may have opened its file without readahead. */
+    if (in_background_job && file->limit == NULL)
+        posix_limit_reads(file, device_numbered(file->device));
     return posix_read(io, file, out, size, offset);
 }
 

@@ -655,6 +655,11 @@ static void test_only_a_background_job_keeps_to_its_share(void **state)
         assert_int_equal(file->unsynced_bytes,
                          background ? JOB_BYTES % io_device_share_bytes(device) : 0);
         assert_ptr_equal(file->limit, background ? device : NULL);
+        int64_t latency_us = device->latency_us;
+        device->latency_us = 100;
+        io_device_limit_reads(rig->io, device, file);
+        assert_null(file->limit);
+        device->latency_us = latency_us;
         assert_int_equal(device->tasks, 0);
         io_disk_close(rig->io, file);
         assert_int_equal(unlink(path_of(rig, "job")), 0);

@@ -60,6 +60,11 @@ void platform_disable_readahead(int fd)
     (void)posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);
 }
 
+void platform_enable_readahead(int fd)
+{
+    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_NORMAL);
+}
+
 void platform_start_read(int fd, uint64_t offset, uint64_t size)
 {
     (void)posix_fadvise(fd, (off_t)offset, (off_t)size, POSIX_FADV_WILLNEED);

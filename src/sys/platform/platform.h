@@ -179,8 +179,9 @@ bool platform_can_sync_filesystem(void);
 /* A hint to begin writing a range; a `size` of 0 is the rest of the file. It consumes no error. */
 void platform_start_writeback(int fd, uint64_t offset, uint64_t size);
 
-/* Hints: read only what is asked for through this descriptor; begin reading a range. */
+/* Hints: read only what is asked for through this descriptor; undo that; begin reading a range. */
 void platform_disable_readahead(int fd);
+void platform_enable_readahead(int fd);
 void platform_start_read(int fd, uint64_t offset, uint64_t size);
 
 /* After a read at `offset` has failed, removes the pages around it that have no data from the page

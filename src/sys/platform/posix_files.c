@@ -37,6 +37,10 @@ void platform_disable_readahead(int fd)
 {
 }
 
+void platform_enable_readahead(int fd)
+{
+}
+
 bool platform_drop_failed_pages(int fd, uint64_t offset)
 {
     return false;
