@@ -120,11 +120,24 @@ static bool was_restored(const struct log_comparison *c)
     return false;
 }
 
+/* If the last leader has lost records, nothing would show that a witness has lost some too. Its
+ * recovery says so only until the next restart, but an empty log beside a longer one still does. */
+static bool may_have_lost_records(const struct log_comparison *c)
+{
+    for (uint32_t i = 0; i < c->peer_count && c->own.last_epoch < 0; i++)
+        if (c->peers[i].state == LOG_PEER_ANSWERED && c->peers[i].position.end > c->own.end)
+            return true;
+    return c->may_lack_tail;
+}
+
 static bool is_awaited(const struct log_comparison *c, const struct log_peer *peer, bool vouched)
 {
     if (peer->state == LOG_PEER_ANSWERED) return !peer->electable && has_more_committed(c, peer);
     if (peer->state != LOG_PEER_STARTING && peer->state != LOG_PEER_SILENT) return false;
-    if (peer->state == LOG_PEER_SILENT && has_equal_witness(c, peer)) return was_restored(c);
+    if (peer->state == LOG_PEER_SILENT && has_equal_witness(c, peer)) {
+        if (was_restored(c)) return true;
+        if (!may_have_lost_records(c)) return false;
+    }
     /* What looked like a torn write may be a corrupt batch that a witness has. */
     if (c->trusted && !was_emptied(c) && !(c->was_truncated && peer->witness)) return false;
     if (!vouched && !c->trusted) return true;

@@ -27,7 +27,7 @@ static struct log_comparison with_peers(const struct log_peer *peers, uint32_t c
 /* `epoch_end` is where epoch 2 ends in its log. */
 static struct log_peer answered(int32_t id, struct log_position position, int64_t epoch_end)
 {
-    return (struct log_peer){id, LOG_PEER_ANSWERED, true, position, 2, epoch_end, true};
+    return (struct log_peer){id, LOG_PEER_ANSWERED, true, position, 2, epoch_end, true, false};
 }
 
 static int32_t choose(struct log_comparison comparison)
@@ -176,6 +176,24 @@ static void test_the_most_complete_peer_wins(void **state)
                                answered(3, POSITION(3, 25, 0), 20),
                                answered(4, POSITION(3, 24, 0), 20)};
     assert_int_equal(choose(with_peers(peers, 3)), 3);
+}
+
+static void test_a_log_that_has_lost_records_is_not_one_of_two(void **state)
+{
+    struct log_peer peers[] = {
+        {.id = 2, .state = LOG_PEER_SILENT, .witness = true},
+        answered(3, POSITION(2, 12, 0), 12)
+    };
+    peers[1].is_synced = true;
+    struct log_comparison truncated = with_peers(peers, 2), emptied = truncated;
+    truncated.may_lack_tail = true;
+    emptied.own = POSITION(-1, 0, 0);
+    emptied.own_latest_epoch = -1;
+    assert_int_equal(choose(truncated), WAITS);
+    assert_int_equal(choose(emptied), WAITS);
+    truncated.waited_ms = emptied.waited_ms = GRACE_MS;
+    assert_int_equal(choose(truncated), 3);
+    assert_int_equal(choose(emptied), 3);
 }
 
 static void test_two_synced_logs_need_no_third(void **state)
@@ -416,6 +434,7 @@ int main(void)
         cmocka_unit_test(test_the_most_complete_peer_wins),
         cmocka_unit_test(test_silent_peers_are_awaited_until_one_vouches),
         cmocka_unit_test(test_two_synced_logs_need_no_third),
+        cmocka_unit_test(test_a_log_that_has_lost_records_is_not_one_of_two),
         cmocka_unit_test(test_nobody_is_awaited_in_vain),
         cmocka_unit_test(test_a_peer_that_cannot_lead_blocks_only_with_committed_records),
         cmocka_unit_test(test_a_longer_log_wins_if_the_last_leader_has_only_a_gap),
