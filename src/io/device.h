@@ -70,6 +70,6 @@ void io_device_begin(struct io_device *device);
 void io_device_end(struct io_device *device);
 
 /* If the device is slow, make each later read of `file` that misses the page cache a background
- * task, including its readahead. The kernel's own readahead can be many megabytes. If it is not,
- * end that. Cheap to repeat. */
+ * task, including its readahead. The kernel's own readahead can be many megabytes. If it is not, or
+ * `device` is NULL, end that. Cheap to repeat. */
 void io_device_limit_reads(struct io *io, struct io_device *device, struct io_file *file);

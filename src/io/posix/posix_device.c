@@ -48,7 +48,7 @@ void posix_write_back(struct io_file *file, uint64_t size)
 
 void posix_limit_reads(struct io_file *file, struct io_device *device)
 {
-    bool is_slow = io_device_is_slow(device);
+    bool is_slow = device != NULL && io_device_is_slow(device);
     if ((file->limit != NULL) == is_slow) return;
     file->limit = is_slow ? device : NULL;
     if (is_slow)

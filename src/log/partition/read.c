@@ -566,8 +566,11 @@ static int read_segment(struct log *log,
     if (!in->min_one && !held && !log_files_admit_range(log->logs)) return LOG_OK; /* Empty. */
     int result = segment_file(segment, false);
     if (result != LOG_OK) return result;
-    if (log->logs->options.ack == LOG_ACK_SYNC)
-        io_device_limit_reads(log->logs->io, log->directory->device, segment->file->file);
+    /* If no producer waits for syncs, only a seek gains: the kernel would read far beyond it. */
+    bool is_limited =
+        log->logs->options.ack == LOG_ACK_SYNC || read_exact_hint(segment, in->offset) == NULL;
+    io_device_limit_reads(log->logs->io, is_limited ? log->directory->device : NULL,
+                          segment->file->file);
     if (checked == NULL || !checked->may_copy || !plan_by_copy(segment, in, &plan, checked))
         result = plan_by_headers(segment, in, &plan, checked);
     /* Empty: the batch is above the limit. */
