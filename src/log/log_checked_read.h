@@ -22,7 +22,8 @@ struct log_checked_read {
 
 /* As log_read(), but each batch of the range has been written or checked within the last second:
  * its CRC, its offsets and its leader epoch. The range ends before a damaged batch, and healing
- * starts. A read that begins there fails with LOG_E_DAMAGED, or with -EIO for a wrong leader epoch.
+ * starts. A read that begins there fails with LOG_E_DAMAGED, or with -EBADMSG for a wrong leader
+ * epoch.
  *
  * The shard checks up to 4 MiB that are in the page cache. For more, and for pages that are
  * missing, the result is LOG_LATER. A range of over 4 MiB may be shorter than `max_bytes` allows.

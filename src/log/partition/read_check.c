@@ -86,7 +86,7 @@ static int check_batches(struct scan *scan, struct piece *piece, uint32_t batch_
         piece->epoch_offset = last;
         if (piece->epochs.first_end != 0 && last >= piece->epochs.first_end) break;
         /* The log's own epochs may be what is wrong, so the reader must try again. */
-        if (!scan_epoch_fits(&scan->header, &piece->epochs)) return -EIO;
+        if (!scan_epoch_fits(&scan->header, &piece->epochs)) return -EBADMSG;
         piece->offsets.least = last + 1;
         piece->at_bytes = (uint32_t)scan->at;
     }

@@ -194,7 +194,7 @@ static void a_read_ends_before_any_damage(void **state)
         while ((result = read_at(f, offset, limits[i % ARRAY_SIZE(limits)])) > 0)
             offset += result / SIZE;
         assert_int_equal(offset, victim);
-        assert_true(result == -LOG_E_DAMAGED || result == -EIO);
+        assert_true(result == -LOG_E_DAMAGED || result == -EBADMSG);
         assert_true(log_has_suspects(f->log));
         finish_jobs(f);
         flip(f->rig, 0, at_bytes, 2);

@@ -10,6 +10,7 @@ from nodes import Cluster, wait_for
 from replicas import Partition, fetched, records
 
 BASE_OFFSET, EPOCH = 7, 15  # The lowest bytes.
+STORAGE_ERROR = 56
 
 
 @pytest.fixture(scope="module")
@@ -44,3 +45,20 @@ def test_a_flipped_header_is_not_sent(server, tls, value_bytes, victim, field, b
         return None
     received = list(split(wait_for("a response", response)))
     assert received == intact[:len(received)] and len(received) >= victim
+
+
+@pytest.mark.logs_errors("has no intact copy")
+def test_a_wrong_leader_epoch_is_not_logged_as_a_disk_error():
+    with Cluster(combined=["dohle"]) as cluster:
+        node, data = cluster.start()[1], records(b"value")
+        partition = Partition(cluster, "t", [1])
+        for _ in range(3):
+            partition.produce(1, data)
+        assert node.stop() == 0
+        with (partition.directory(1) / f"{0:020}.log").open("r+b") as segment:
+            segment.seek(len(data) + EPOCH)
+            segment.write(bytes([64]))
+        node.start()
+        wait_for("the refusal", lambda: partition.fetch(1, 1)["ErrorCode"] == STORAGE_ERROR)
+        wait_for("the cause", lambda: "has a wrong leader epoch at offset 1" in node.output(10**6))
+        assert "input/output error" not in node.output(10**6).lower()
