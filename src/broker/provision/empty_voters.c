@@ -204,8 +204,9 @@ static struct formation_facts current_facts(const struct empty_voters *waiting)
                                     .callers = listener->callers,
                                     .listened = listener->state == FORMATION_LISTENER_HEARD_ALL};
     /* Without --form-cluster, empty brokers do not wait for a voter, and connect in the same way.
-     */
-    if (facts.callers == FORMATION_CALLERS_UNKNOWN && !waiting->request.form_cluster)
+     * One that runs Dohle would have claimed its metadata before the login. */
+    if (facts.callers == FORMATION_CALLERS_UNKNOWN && !waiting->request.form_cluster &&
+        !listener->has_foreign_login)
         facts.callers = FORMATION_CALLERS_EMPTY;
     for (uint32_t i = 0; i < listener->broker_count; i++)
         facts.silent_brokers += !listener->brokers[i].empty;

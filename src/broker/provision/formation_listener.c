@@ -40,7 +40,8 @@ struct caller {
     int32_t prober_id;
     int32_t member_id; /* From its ApiVersions request; negative: it has claimed no metadata. */
     uint32_t request_count;
-    bool awaited; /* It connected while the listener was waiting. */
+    bool is_dohle; /* By its ApiVersions request. Only Dohle claims its metadata there. */
+    bool awaited;  /* It connected while the listener was waiting. */
 };
 
 struct exchange {
@@ -112,11 +113,18 @@ static bool answer_handshake(const struct exchange *exchange, struct view mechan
             note_member(exchange->listener, exchange->caller->member_id);
         else
             note_unreadable(exchange->listener);
+        exchange->listener->has_foreign_login |= !exchange->caller->is_dohle;
         return false;
     }
     respond(exchange, &(struct sasl_handshake_response){.mechanisms.items = &mechanism,
                                                         .mechanisms.count = 1});
     return true;
+}
+
+static void read_versions(struct caller *caller, const struct api_versions_request *versions)
+{
+    caller->is_dohle = view_is(versions->client_software_name, "dohle");
+    if (!formation_member_read(versions->tags, &caller->member_id)) caller->member_id = -1;
 }
 
 /* A Fetch that verifies the leader's log, or bypasses the sender's, has no replica id. */
@@ -146,9 +154,7 @@ static bool read_request(struct exchange *exchange, struct view frame, struct ar
                      arena, &exchange->header))
         return false;
     if (api->request == &wire_api_versions_request) {
-        if (wire_decode(&in, form, arena, &versions) &&
-            !formation_member_read(versions.tags, &exchange->caller->member_id))
-            exchange->caller->member_id = -1;
+        if (wire_decode(&in, form, arena, &versions)) read_versions(exchange->caller, &versions);
         answer_versions(exchange);
         return true;
     }

@@ -31,7 +31,8 @@ struct formation_listener {
 
     enum formation_listener_state state;
     enum formation_callers callers;
-    int32_t member_id; /* With FORMATION_CALLERS_MEMBER. */
+    int32_t member_id;      /* With FORMATION_CALLERS_MEMBER. */
+    bool has_foreign_login; /* SASL could not be completed with a caller that is not Dohle. */
 
     /* Private: */
     const struct node_listener *endpoint;
