@@ -53,6 +53,16 @@ numbered_host() {
     given 'advertised\.listeners' | tr ',' '\n' | sed -nE 's#^[^:]*://([^.:]*(kafka|broker)[^.:]*[0-9])[.:].*#\1#Ip' | sed "$first" | sed -n 1p
 }
 
+# Prints this container's name, such as shop-kafka-2, if Compose has numbered it above 1. The replicas of a service have the same
+# settings, so only Docker's DNS tells them apart. A file that gives its broker an id could not be scaled with ZooKeeper either.
+later_replica() {
+    case $1 in '' | -*) ;; *) return 0 ;; esac
+    grep -qs '^nameserver 127\.0\.0\.11$' "$root/etc/resolv.conf" || return 0
+    address=$(awk -v name="$(uname -n)" '{ for (i = 2; i <= NF; i++) if ($i == name) { print $1; exit } }' "$root/etc/hosts") || return 0
+    [ -n "$address" ] || return 0
+    timeout 5 getent -s dns hosts "$address" | sed -nE '1s/^[^ ]+ +([^. ]+[-_][^. ]+[-_]([2-9]|[1-9][0-9]))[.].*/\1/p'
+}
+
 # $spell names one of these two. They print each NAME=VALUE in the form in which the user gives settings, after a blank.
 as_variables() {
     for pair; do printf ' KAFKA_%s=%s' "$(printf '%s' "${pair%%=*}" | tr '[:lower:].' '[:upper:]_')" "${pair#*=}"; done
@@ -70,12 +80,19 @@ check_zookeeper_brokers() {
     id=$(given '(node|broker)\.id') own=$(given listeners | tr -d ' ') map=$(given 'listener\.security\.protocol\.map' | tr -d ' ')
     own=${own:-PLAINTEXT://:9092} host=$(numbered_host "$id")
     [ -n "$map" ] || map=$(printf '%s\n' "$own" | sed -E 's|([^,:]+)://[^,]*|\1:\1|g')
+    replica=$(has_metadata_log || later_replica "$id")
     case $id in '' | -*) id=ID ;; esac
     case ,$own in *,CONTROLLER://*) ;; *) own=$own,CONTROLLER://:PORT ;; esac
     case ,$map in *,CONTROLLER:*) ;; *) map=$map,CONTROLLER:PLAINTEXT ;; esac
     cluster="its own form of these settings, with a free PORT and with all brokers as voters, and run \`docker compose up\`:"
     cluster=$cluster$("$spell" "node.id=$id" process.roles=broker,controller controller.quorum.voters=ID@HOST:PORT,ID@HOST:PORT \
         controller.listener.names=CONTROLLER "listeners=$own" "listener.security.protocol.map=$map")
+    if [ -n "$replica" ]; then
+        warn "$replica is named like a replica of a scaled service. ZooKeeper is not used, so each replica would be a cluster of its own."
+        warn "For a cluster of several, write one service for each broker. Give each $cluster"
+        refuse "For a single broker, run \`docker compose up --scale SERVICE=1\`. If the service is not scaled, add this setting, and run" \
+            "\`docker compose up\`:$("$spell" broker.id=1)"
+    fi
     if [ -z "$proof$host" ] || has_metadata_log; then
         warn "ZooKeeper is not used, so this broker is a cluster of its own. For a cluster of several, give each broker a new volume and $cluster"
         return 0

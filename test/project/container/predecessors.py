@@ -127,6 +127,29 @@ def test_at_most_one_broker_of_a_file_starts_alone():
                 refusal(container, 0)
 
 
+def in_compose(name, variables, files=None):
+    """A container to which Docker's DNS gives this name. A script stands in for the lookup."""
+    container = Container(ZOOKEEPER | variables, {
+        "etc/resolv.conf": "nameserver 127.0.0.11\n", "etc/hosts": f"172.18.0.3\t{os.uname().nodename}\n",
+        "bin/getent": f'#!/bin/sh\n[ "$*" = "-s dns hosts 172.18.0.3" ] && echo "172.18.0.3      {name}.shop_default"\n', **(files or {})}, program="true")
+    (container.root / "bin/getent").chmod(0o755)
+    container.variables["PATH"] = f"{container.root}/bin:{os.environ['PATH']}"
+    return container
+
+
+def test_only_the_first_replica_of_a_scaled_service_starts():
+    for name, variables in (("shop-kafka-2", {}), ("shop_kafka_11", {"KAFKA_BROKER_ID": "-1"})):
+        with in_compose(name, variables) as container:
+            log = refusal(container, 2)
+            assert name in log and "--scale SERVICE=1" in log and "KAFKA_CONTROLLER_QUORUM_VOTERS" in advised(log, "For a cluster of several")
+            container.variables |= advised(log, "If the service is not scaled")
+            refusal(container, 0)
+    for name, files in (("shop-kafka-1", {}), ("kafka-2", {}), ("shop-kafka-run-123456789012", {}), ("shop-kafka-2", {"bin/getent": "#!/bin/sh\nexit 2\n"}),
+                        ("shop-kafka-2", {"etc/resolv.conf": ""}), ("shop-kafka-2", {f"{DATA}/__cluster_metadata-0/quorum-state": ""})):
+        with in_compose(name, {}, files) as container:
+            assert "is a cluster of its own" in refusal(container, 0)
+
+
 def test_a_single_broker_with_another_id_starts_as_advised():
     for ids in ({"KAFKA_CFG_BROKER_ID": "2"}, {"KAFKA_BROKER_ID": "3", "KAFKA_NODE_ID": "3"},
                 {"KAFKA_NODE_ID": "0", "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://kafka0:9092"}):
