@@ -1,6 +1,6 @@
 /* share_dead_letters.c - produces a record to the group's dead-letter topic for each record that
  * was rejected or has reached the delivery limit (KIP-1191). As in Kafka, the record is archived
- * even if that fails, so that a broken dead-letter topic does not stop the group. */
+ * without one if the topic is misconfigured. During an outage it waits, however long that lasts. */
 #include <errno.h>
 #include <stdio.h>
 
@@ -11,10 +11,11 @@
 #include "gen/produce_response.h"
 #include "record/batch_build.h"
 
-#define LETTERS_MAX  256
-#define BATCH_BYTES  (256u * 1024u) /* To read or produce at once, unless one record needs more. */
-#define RETRY_FOR_MS 30000
-#define BACKOFF_MS   200
+#define LETTERS_MAX 256
+#define BATCH_BYTES (256u * 1024u) /* To read or produce at once, unless one record needs more. */
+#define WARN_MS     30000
+#define BACKOFF_MS  200
+#define BACKOFF_LONG_MS 2000 /* After the first warning. */
 
 /* Each refusal of a letter by the topic moves it to the next. */
 enum letter_content : uint8_t { LETTER_WHOLE, LETTER_HEADERS_ONLY, LETTER_OMITTED };
@@ -25,7 +26,8 @@ struct share_dead_letters {
     enum letter_content contents[LETTERS_MAX];
     int32_t count;
     bool busy; /* Reading, building or producing. */
-    int64_t until_ms;
+    bool warned;
+    int64_t warn_ms; /* When to log that the letters still wait. */
     struct shard_timer retry;
     char name[TOPIC_NAME_MAX + 1];
 
@@ -77,14 +79,30 @@ static void finish(struct share_dead_letters *job, const char *problem)
     share_partition_schedule(p);
 }
 
+static void warn_of_wait(struct share_partition *p, const char *problem)
+{
+    char why[256];
+    (void)snprintf(why, sizeof(why),
+                   "%s; to archive the records without them, run "
+                   "`dohle group alter GROUP --unset errors.deadletterqueue.topic.name`",
+                   problem);
+    share_partition_warn(p, &p->share->dead_letter_log,
+                         "dead letters cannot be written yet, which can stop delivery",
+                         view_of_string(why));
+}
+
 static void retry_later(struct share_dead_letters *job, const char *problem)
 {
     struct node *node = job->partition->node;
+    int64_t now_ms = io_now_ms(node->io);
     job->busy = false;
-    if (io_now_ms(node->io) >= job->until_ms)
-        finish(job, problem);
-    else
-        shard_timer_set(node->shard, &job->retry, io_now_ms(node->io) + BACKOFF_MS);
+    if (now_ms >= job->warn_ms) {
+        warn_of_wait(job->partition, problem);
+        job->warned = true;
+        job->warn_ms = now_ms + WARN_MS;
+    }
+    shard_timer_set(node->shard, &job->retry,
+                    now_ms + (job->warned ? BACKOFF_LONG_MS : BACKOFF_MS));
 }
 
 static void retry_due(struct shard *shard, struct shard_timer *timer)
@@ -279,7 +297,8 @@ static void produced(struct partition_writer *writer, int16_t code)
     struct share_partition *p = job->partition;
     if (code == KAFKA_NONE)
         finish(job, NULL);
-    else if (code == KAFKA_MESSAGE_TOO_LARGE || code == KAFKA_TOPIC_AUTHORIZATION_FAILED)
+    else if (code == KAFKA_MESSAGE_TOO_LARGE || code == KAFKA_RECORD_LIST_TOO_LARGE ||
+             code == KAFKA_TOPIC_AUTHORIZATION_FAILED)
         finish(job, kafka_error_name(code));
     else if (p->state != SHARE_PARTITION_DROPPED && code == KAFKA_INVALID_RECORD)
         retry_without_invalid(job);
@@ -382,6 +401,7 @@ static void read_source(struct share_partition *p)
 static const char *topic_problem(const struct node *node, struct view name, bool exists)
 {
     struct view prefix = broker_setting(node, VIEW("errors.deadletterqueue.topic.name.prefix"));
+    if (name.size == 0) return "errors.deadletterqueue.topic.name is no longer set";
     if (!topic_name_valid(name) || view_is(view_of(name.data, MIN(name.size, 2)), "__"))
         return "errors.deadletterqueue.topic.name is not a valid topic name";
     if (prefix.size > 0 && !view_equal(view_of(name.data, MIN(name.size, prefix.size)), prefix))
@@ -424,7 +444,7 @@ static struct share_dead_letters *job_new(struct share_partition *p)
                    topic.data);
     job->partition = p;
     job->count = share_window_dead_letters(&p->window, job->letters, LETTERS_MAX);
-    job->until_ms = io_now_ms(p->node->io) + RETRY_FOR_MS;
+    job->warn_ms = io_now_ms(p->node->io) + WARN_MS;
     shard_timer_init(&job->retry, retry_due);
     return job;
 }
