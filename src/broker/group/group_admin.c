@@ -39,6 +39,7 @@ struct gather {
     bool (*fill)(struct gather *gather, size_t at);
     size_t next, count;
     struct names seen; /* DeleteGroups: to skip duplicates. */
+    bool resumes; /* DeleteGroups: part `next` has begun, so it goes on whatever the ACLs say. */
     const struct describer *describer;
     const struct view *group_ids; /* To describe. */
     bool include_operations;
@@ -573,24 +574,24 @@ static void delete_fail(struct gather_part *part, enum kafka_error error)
     out->error_code = (int16_t)error;
 }
 
-static bool delete_step(struct request *request, struct gather_part *item);
+static bool delete_step(struct request *request, struct gather_part *item, bool resumes);
 
 static void share_state_deleted(struct group_share_change *change, enum kafka_error error)
 {
     struct gather_part *item = change->context;
     if (error == KAFKA_NONE) error = (enum kafka_error)change->bulk.error;
-    for (bool done = error != KAFKA_NONE; !done;)
-        done = delete_step(item->gather->request, item);
+    for (bool done = error != KAFKA_NONE, resumes = false; !done; resumes = true)
+        done = delete_step(item->gather->request, item, resumes);
     gather_done(&item->hold, error);
 }
 
 /* One batch of tombstones. False: the group has more offsets than a batch holds. */
-static bool delete_step(struct request *request, struct gather_part *item)
+static bool delete_step(struct request *request, struct gather_part *item, bool resumes)
 {
     struct delete_groups_response_deletable_group_result *out = item->out;
     struct coordinator_part *part;
     enum kafka_error error = group_coordinator_find(node_of(request->shard), out->group_id, &part);
-    if (!auth_allows(request, AUTH_DELETE, AUTH_GROUP, out->group_id))
+    if (!resumes && !auth_allows(request, AUTH_DELETE, AUTH_GROUP, out->group_id))
         error = KAFKA_GROUP_AUTHORIZATION_FAILED;
     struct group_share_change *change =
         error == KAFKA_NONE ? group_share_deletion(part, out->group_id, &error) : NULL;
@@ -629,7 +630,9 @@ static bool delete_fill(struct gather *gather, size_t at)
     if (names_place(&gather->seen, id) != NAMES_NONE) return true;
     wire_struct_defaults(&wire_delete_groups_response_deletable_group_result_shape, item);
     item->group_id = id;
-    if (!delete_step(gather->request, gather_part(gather, at, delete_fail, item))) return false;
+    gather->resumes =
+        !delete_step(gather->request, gather_part(gather, at, delete_fail, item), gather->resumes);
+    if (gather->resumes) return false;
     (void)names_see(&gather->seen, id);
     out->results.count++;
     return true;

@@ -393,6 +393,7 @@ enum kafka_error group_admit(struct coordinator_part *part, struct view group)
 enum kafka_error group_admit_member(struct coordinator_part *part, struct view group)
 {
     bool admitted = group_admit(part, group) == KAFKA_NONE &&
+                    !group_is_being_deleted(group_coordinator_groups(part), group) &&
                     coordinator_may_grow(coordinator_node(part), COORDINATOR_NEW_MEMBER);
     return admitted ? KAFKA_NONE : KAFKA_COORDINATOR_NOT_AVAILABLE;
 }

@@ -21,7 +21,8 @@ MUST_USE enum kafka_error group_coordinator_find(struct node *node,
                                                  struct coordinator_part **out);
 
 /* For a request that creates its group if need be: NONE, or COORDINATOR_NOT_AVAILABLE if memory is
- * too short for the group. group_admit_member() is for one that also adds a member. */
+ * too short for the group. group_admit_member() is for one that also adds a member, and refuses it
+ * in the same way while the group is being deleted. */
 MUST_USE enum kafka_error group_admit(struct coordinator_part *part, struct view group);
 MUST_USE enum kafka_error group_admit_member(struct coordinator_part *part, struct view group);
 

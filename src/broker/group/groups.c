@@ -131,6 +131,9 @@ void handle_join_group(struct shard *shard, struct request *request)
         error = KAFKA_GROUP_AUTHORIZATION_FAILED;
     if (error == KAFKA_NONE && in->member_id.size == 0)
         error = group_admit_member(part, in->group_id);
+    else if (error == KAFKA_NONE &&
+             group_is_being_deleted(group_coordinator_groups(part), in->group_id))
+        error = KAFKA_COORDINATOR_NOT_AVAILABLE; /* It may have got its member id just before. */
     if (error != KAFKA_NONE) {
         bool routed = error == KAFKA_NOT_COORDINATOR || error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
         join_refused(call, error, routed ? VIEW_EMPTY : in->member_id); /* As in Kafka. */

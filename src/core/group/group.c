@@ -319,6 +319,17 @@ bool groups_list(struct groups_cursor *cursor, struct group_listed *out)
     return true;
 }
 
+struct delete_followup {
+    struct group_followup base;
+    struct group *group;
+};
+
+static void delete_failed(struct group_followup *followup, enum kafka_error error)
+{
+    (void)error;
+    container_of(followup, struct delete_followup, base)->group->deleting = false;
+}
+
 enum step_result group_delete(struct groups *groups,
                               struct step *step,
                               struct view id,
@@ -329,9 +340,23 @@ enum step_result group_delete(struct groups *groups,
     *out = group == NULL || group->status == GROUP_UNLOADED ? KAFKA_GROUP_ID_NOT_FOUND
            : group_usage(group) == GROUP_IN_USE             ? KAFKA_NON_EMPTY_GROUP
                                                             : KAFKA_NONE;
+    if (group != NULL) group->deleting = false;
     if (*out != KAFKA_NONE) return STEP_DONE;
     enum step_result result = offsets_tombstones(group, step);
-    return result == STEP_DONE ? group->type->tombstones(group, step) : result;
+    if (result == STEP_DONE) result = group->type->tombstones(group, step);
+    if (result != STEP_MORE) return result;
+    struct delete_followup *followup = step_get(step, sizeof(*followup));
+    if (followup == NULL) return STEP_E_MEMORY;
+    *followup = (struct delete_followup){.base.failed = delete_failed, .group = group};
+    groups->followup = &followup->base;
+    group->deleting = true;
+    return STEP_MORE;
+}
+
+bool group_is_being_deleted(const struct groups *groups, struct view id)
+{
+    const struct group *group = groups_find(groups, id);
+    return group != NULL && group->deleting;
 }
 
 enum kafka_error group_force_rebalance(struct groups *groups, struct step *step, struct view id)

@@ -154,5 +154,9 @@ MUST_USE enum step_result group_delete(struct groups *groups,
                                        struct view id,
                                        enum kafka_error *out);
 
+/* True between two steps of group_delete(), unless the append has failed. The caller must let
+ * nobody join meanwhile, or the deletion would fail after it has removed some offsets. */
+bool group_is_being_deleted(const struct groups *groups, struct view id);
+
 uint32_t groups_count(const struct groups *groups);
 bool groups_have(const struct groups *groups, struct view id);

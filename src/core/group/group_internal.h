@@ -50,6 +50,7 @@ struct group {
     struct groups *groups;
     const struct group_type *type;
     enum group_status status;
+    bool deleting; /* Between two steps of group_delete(). */
     int32_t epoch; /* The generation of a classic group. */
     struct view id;
     struct view protocol_type; /* Null: the group has never had a member. Owned by the type. */

@@ -6,12 +6,12 @@ from nodes import Cluster, wait_for
 
 LONG_ID = "g" * 32767
 PARTITIONS = 64  # Their keys take 2 MiB with LONG_ID.
-COORDINATOR_NOT_AVAILABLE, INVALID_COMMIT_OFFSET_SIZE = 15, 28
+COORDINATOR_NOT_AVAILABLE, INVALID_COMMIT_OFFSET_SIZE, NON_EMPTY_GROUP = 15, 28, 68
 
 
 @pytest.fixture
-def node():
-    with Cluster(combined=["dohle"], settings={"offsets.topic.num.partitions": 1}) as cluster:
+def node(request):
+    with Cluster(combined=["dohle"], settings={"offsets.topic.num.partitions": 1} | getattr(request, "param", {})) as cluster:
         node = cluster.start()[1]
         cluster.create_topic("t", PARTITIONS, 1)
         node.request("FindCoordinator", 3, {"Key": "g"})
@@ -60,6 +60,31 @@ def test_group_with_a_long_id_is_deleted(node):
     commit_each(node, LONG_ID)
     assert node.request("DeleteGroups", 2, {"GroupsNames": [LONG_ID]})["Results"][0]["ErrorCode"] == 0
     assert set(group_types(node)) == {"first"}
+
+
+@pytest.mark.parametrize("node", [{"dohle.shards": 1}], indirect=True, ids=["one shard"])
+@pytest.mark.parametrize("joiner", ["classic", "classic with an id", "consumer"])
+def test_member_that_joins_does_not_stop_a_deletion_halfway(node, joiner):
+    """Both requests arrive while the only shard is paused, so the join comes between the first two batches of tombstones."""
+    commit_each(node, LONG_ID)
+    join = "JoinGroup", 3, {"GroupId": LONG_ID, "SessionTimeoutMs": 600000, "RebalanceTimeoutMs": 0, "ProtocolType": "other",
+                            "Protocols": [{"Name": "a", "Metadata": b""}]}
+    if joiner == "classic with an id":
+        join[2]["MemberId"] = node.request("JoinGroup", 4, join[2])["MemberId"]
+    if joiner == "consumer":
+        join = "ConsumerGroupHeartbeat", 1, {"GroupId": LONG_ID, "MemberId": "m", "RebalanceTimeoutMs": 60000, "SubscribedTopicNames": ["t"],
+                                             "TopicPartitions": []}
+    with node.connect() as admin, node.connect() as member:
+        for connection in (admin, member):
+            connection.ask("DescribeGroups", 5, {"Groups": [LONG_ID]})
+        node.pause()
+        admin.send("DeleteGroups", 2, {"GroupsNames": [LONG_ID]})
+        member.send(*join)
+        node.resume()
+        deleted, _ = admin.receive()["Results"][0]["ErrorCode"], member.receive()
+    left = sum(len(topic["Partitions"]) for topic in node.request("OffsetFetch", 7, {"GroupId": LONG_ID, "Topics": None})["Topics"])
+    assert (deleted, left) in ((0, 0), (NON_EMPTY_GROUP, PARTITIONS))
+    assert node.request(*join[:2], join[2] | {"MemberId": "m" if joiner == "consumer" else ""})["ErrorCode"] != COORDINATOR_NOT_AVAILABLE
 
 
 def test_member_leaves_a_group_that_is_too_large_for_a_downgrade(node):
