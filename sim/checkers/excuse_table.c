@@ -157,8 +157,9 @@ const struct excuse_row excuse_table[EXCUSES] = {
     [EXCUSE_STATIC_LEADER_ASSIGNMENT] = {
         "static-leader-assignment", EXCUSE_RELAXED, EXCUSE_IN_SINGLE, 9,
         .reason = "A member forces a rebalance if a classic group does not settle.",
-        .effect = "A classic group whose static leader returns can miss new topics until the "
-                  "next rebalance, as in Kafka."},
+        .effect = "A classic group can miss a topic that is created just as its static leader "
+                  "returns, until the next rebalance. So can one whose static leader has returned "
+                  "with a Java client older than 3.2."},
 
     /* Progress while a fault lasts. */
     [EXCUSE_BLOCKED_SHARD_EXPOSED] = {

@@ -334,7 +334,7 @@ static void on_sync(struct member *member,
     world->counts[COUNT_CLASSIC_ASSIGNMENTS]++;
 }
 
-/* A static leader that returns gets its old assignment, whatever topics exist by then (KIP-814).
+/* A static leader that returns keeps the assignment if the coordinator has yet to learn of a topic.
  * One member then forces a rebalance; rarely, because that extends the sessions of dead members. */
 static void rejoin_if_stuck(struct member *member)
 {

@@ -153,7 +153,8 @@ static struct upgraded_member *read_members(const struct group *classic,
     return keep_revocations(arena, members, count) ? members : NULL;
 }
 
-bool conversion_is_revoking(const struct classic_member *member, struct arena *arena)
+/* Must it still give up partitions that are assigned to nobody? */
+static bool is_revoking(const struct classic_member *member, struct arena *arena)
 {
     const struct group *group = member->base.group;
     struct upgraded_member alone = {0};
@@ -166,6 +167,76 @@ bool conversion_is_revoking(const struct classic_member *member, struct arena *a
     for (uint32_t i = 0; members != NULL && i < group->members.count; i++)
         if (view_equal(members[i].id, member->base.id)) return members[i].current.pending.count > 0;
     return false;
+}
+
+static bool changes_topics(const struct classic_member *member,
+                           const struct join_group_request *request,
+                           struct arena *arena)
+{
+    const struct group *group = member->base.group;
+    struct view before = classic_member_metadata(member), now = VIEW_NULL;
+    struct consumer_subscription a, b;
+    for (int32_t i = 0; now.null && i < request->protocols.count; i++)
+        if (view_equal(request->protocols.items[i].name, classic_group_of(group)->protocol))
+            now = request->protocols.items[i].metadata;
+    if (consumer_protocol_subscription(arena, NULL, before, &a) != CONSUMER_PROTOCOL_OK ||
+        consumer_protocol_subscription(arena, NULL, now, &b) != CONSUMER_PROTOCOL_OK)
+        return false;
+    bool same = a.topic_count == b.topic_count;
+    for (uint32_t i = 0; same && i < a.topic_count; i++)
+        same = view_equal(a.topics[i], b.topics[i]);
+    return !same;
+}
+
+/* The set is sorted and has only existing partitions, so the ends of the topic's run tell. */
+static bool has_whole_topic(const struct partition_set *set, const struct image_topic *topic)
+{
+    int32_t last_index = topic->partition_count - 1;
+    if (last_index < 0) return true;
+    const struct partition_item *first = partition_set_find(set, topic->id, 0),
+                                *last = partition_set_find(set, topic->id, last_index);
+    return first != NULL && last != NULL && last - first == last_index;
+}
+
+/* Does a subscribed topic have a partition that no member is assigned or is revoking? */
+static bool has_unowned_partition(const struct group *group, struct arena *arena)
+{
+    const struct image *image = group->groups->image;
+    const struct upgraded_member *members = read_members(group, arena, group->epoch);
+    struct partition_set owned;
+    size_t count = 0;
+    group_count_work(group);
+    if (members == NULL || image == NULL) return false;
+    for (uint32_t i = 0; i < group->members.count; i++)
+        count += members[i].current.assigned.count + members[i].current.pending.count;
+    if (!partition_set_room(&owned, arena, count)) return false;
+    for (uint32_t i = 0; i < group->members.count; i++) {
+        const struct consumer_current *current = &members[i].current;
+        for (uint32_t k = 0; k < current->assigned.count; k++)
+            owned.items[owned.count++] = current->assigned.items[k];
+        for (uint32_t k = 0; k < current->pending.count; k++)
+            owned.items[owned.count++] = current->pending.items[k];
+    }
+    partition_set_sort(&owned);
+    for (uint32_t i = 0; i < group->members.count; i++) {
+        const consumer_metadata *metadata = &members[i].metadata;
+        for (int32_t t = 0; t < metadata->subscribed_topic_names.count; t++) {
+            const struct image_topic *topic =
+                image_topic(image, metadata->subscribed_topic_names.items[t]);
+            if (topic != NULL && !has_whole_topic(&owned, topic)) return true;
+        }
+    }
+    return false;
+}
+
+bool conversion_needs_rebalance(const struct classic_member *member,
+                                const struct join_group_request *request,
+                                struct arena *arena)
+{
+    const struct group *group = member->base.group;
+    if (!view_is(group->protocol_type, "consumer")) return false;
+    return is_revoking(member, arena) || changes_topics(member, request, arena) ||
+           (classic_group_of(group)->leader == member && has_unowned_partition(group, arena));
 }
 
 /* The coordinator's assignments have no user data, which a custom assignor may depend on. The

@@ -15,9 +15,13 @@ void conversion_set_classic(consumer_metadata *metadata,
                             const struct classic_member_spec *spec,
                             const struct consumer_subscription *subscription);
 
-/* Must this member of a classic group still give up partitions that are assigned to nobody? They
- * get their next owner only when it joins again. False also if there is no memory. */
-bool conversion_is_revoking(const struct classic_member *member, struct arena *arena);
+/* A static member of a stable classic group returns with `request`. Would partitions stay without
+ * an owner if the group kept its assignment? That is so if the member was revoking partitions, if
+ * it subscribes to other topics now, or if it leads and partitions were created while it was away:
+ * only the leader watches the group's topics. False also if there is no memory. */
+bool conversion_needs_rebalance(const struct classic_member *member,
+                                const struct join_group_request *request,
+                                struct arena *arena);
 
 /* As group_conversion.downgrade. `joining` is NULL, or a static classic member that replaces the
  * one that leaves; its JoinGroup `wait` then waits in the classic group. */

@@ -36,8 +36,7 @@ enum kafka_error group_heartbeat(struct groups *groups, const struct group_heart
     return KAFKA_UNKNOWN_MEMBER_ID;
 }
 
-/* A static member returns without a rebalance. But if it was revoking partitions, only the
- * rebalance that it owed the group can give them an owner. */
+/* A static member returns without a rebalance, unless that would leave partitions unowned. */
 static enum step_result join_classic(struct groups *groups,
                                      struct step *step,
                                      const struct group_join *in,
@@ -47,7 +46,8 @@ static enum step_result join_classic(struct groups *groups,
     if (group != NULL && group->state == CLASSIC_STABLE && in->request->member_id.size == 0) {
         const struct group_member *old =
             group_find_instance(&group->base, in->request->group_instance_id);
-        if (old != NULL && conversion_is_revoking(classic_member_of(old), step->arena))
+        if (old != NULL &&
+            conversion_needs_rebalance(classic_member_of(old), in->request, step->arena))
             classic_prepare_rebalance(group, step);
         if (step->arena->failed) return STEP_E_MEMORY;
     }

@@ -31,8 +31,8 @@ class Group:
     def wait_for_members(self, count):
         until(lambda: len(self.describe()["Members"]) == count, "the JoinGroup request")
 
-    def topics(self):
-        return struct.pack(">ih", 1, len(self.name)) + self.name.encode()
+    def topics(self, *more):
+        return struct.pack(">i", 1 + len(more)) + b"".join(struct.pack(">h", len(name)) + name.encode() for name in (self.name, *more))
 
     def partitions(self, indexes):
         return self.topics() + struct.pack(f">i{len(indexes)}i", len(indexes), *indexes)
@@ -51,8 +51,8 @@ class Classic:
     def __init__(self, group, *assignors, instance=None):
         self.connection, self.group, self.assignors, self.instance, self.id = Connection(group.node.port), group, assignors, instance, ""
 
-    def send_join(self, owned=()):
-        subscription = b"\0\1" + self.group.topics() + NULL + self.group.partitions(owned)
+    def send_join(self, owned=(), more_topics=()):
+        subscription = b"\0\1" + self.group.topics(*more_topics) + NULL + self.group.partitions(owned)
         self.connection.send("JoinGroup", 5 if self.instance else 3, {
             "GroupId": self.group.name, "SessionTimeoutMs": HOUR_MS // 2, "RebalanceTimeoutMs": HOUR_MS, "MemberId": self.id, "GroupInstanceId": self.instance,
             "ProtocolType": "consumer", "Protocols": [{"Name": name, "Metadata": subscription} for name in self.assignors]})
@@ -204,6 +204,31 @@ def test_static_member_that_returns_begins_a_rebalance_only_if_it_was_revoking(g
     Classic(group, STICKY, instance="a").send_join()
     until(lambda: owner.id not in [member["MemberId"] for member in group.describe()["Members"]], "the JoinGroup request")
     assert other.heartbeat() == error
+
+
+@pytest.mark.parametrize(("returns", "change", "error"), [
+    ("leader", "none", 0), ("leader", "new partition", REBALANCE_IN_PROGRESS), ("leader", "new topic", REBALANCE_IN_PROGRESS),
+    ("leader", "subscription", REBALANCE_IN_PROGRESS), ("follower", "none", 0), ("follower", "new topic", 0),
+    ("follower", "subscription", REBALANCE_IN_PROGRESS)])
+def test_static_member_that_returns_leaves_no_partition_without_an_owner(node, group, returns, change, error):
+    """The follower also subscribes to a topic that does not exist at first. A leader that runs notices new partitions itself."""
+    later = f"{group.name}-later"
+    leader = Classic(group, "range", instance="leader").join()
+    follower = Classic(group, "range", instance="follower").send_join(more_topics=[later])
+    group.wait_for_members(2)
+    assert leader.join().sync({leader: [0, 1], follower.receive_join(): [2, 3]})["ErrorCode"] == 0
+    if change == "new partition":
+        ask(node, "CreatePartitions", 3, {"Topics": [{"Name": group.name, "Count": 5, "Assignments": None}], "TimeoutMs": HOUR_MS})
+    create(node, later if change == "new topic" else f"{group.name}-other", 1)
+    wait_until_applied(node)
+    old, stays = (leader, follower) if returns == "leader" else (follower, leader)
+    more_topics = [later] * (returns == "follower") + [f"{group.name}-other"] * (change == "subscription")
+    fresh = Classic(group, "range", instance=returns).send_join(more_topics=more_topics)
+    until(lambda: old.id not in [member["MemberId"] for member in group.describe()["Members"]], "the JoinGroup request")
+    assert stays.heartbeat() == error
+    if error:
+        stays.join()
+    assert fresh.receive_join().generation == old.generation + bool(error)
 
 
 def test_member_whose_removal_has_downgraded_the_group_can_join_again(group):
