@@ -143,6 +143,7 @@ struct log_export {
      * truncation of the log may shorten the file, so stop when the replica stops leading. */
     struct log_segment_info info;
     struct io_file *file; /* The .log file, for io_read(): `info.size_bytes` from position 0. */
+    uint32_t file_crc;    /* CRC-32C of those bytes, as they were verified. */
     uint32_t content_crc; /* See struct log_content_crc. */
     bool has_gap; /* No batch has some of its offsets. Only a check can tell if that is damage. */
     struct view offset_index;

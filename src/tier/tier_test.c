@@ -195,6 +195,7 @@ static void make(struct rig *rig, uint32_t batches, uint32_t value_bytes, int64_
 static struct tier_source source_of(const struct made *made)
 {
     return (struct tier_source){
+        .file_crc = crc_32c(made->log.data, made->log.size_bytes),
         .indexes = {sink_view(&made->offsets), sink_view(&made->times),
                     view_of(made->snapshot, sizeof(made->snapshot)), VIEW("0\n1\n2 0\n"),
                     sink_view(&made->txns)},
@@ -452,6 +453,7 @@ static void writes_the_manifest_that_the_plugin_wrote(void **state)
     for (uint32_t i = 0, at = 0; i < TIER_INDEX_COUNT; at = ends[i++])
         source.indexes[i] = view_of(indexes + at, ends[i] - at);
     source.file = write_file(rig, golden[TIER_OBJECT_LOG]);
+    source.file_crc = crc_32c(golden[TIER_OBJECT_LOG].data, golden[TIER_OBJECT_LOG].size);
     sim_node_wall_jump(rig->node, 1798249827679 - io_wall_ms(rig->store.io));
     io_turn(rig->store.io, 0);
     assert_true(tier_transfer_upload(new_transfer(rig), &source));

@@ -34,6 +34,7 @@ struct tier_transfer_work {
     struct tier_manifest_origin origin;
     struct io_object_upload *upload;
     uint32_t read_bytes; /* Of the file, so far. */
+    uint32_t read_crc;   /* Of those bytes. */
     uint32_t part_bytes;
     struct buf *input, *part;      /* `input` only if chunks are encoded. */
     uint32_t part_from, part_used; /* The bytes of `part` that are not sent yet. */
@@ -312,6 +313,11 @@ static void read_done(struct io_op *op)
         starts_compressed(view_of(work->iov.iov_base, size)))
         work->codec.compressed = work->manifest.compressed = false;
     work->read_bytes += size;
+    work->read_crc = crc_32c_more(work->read_crc, work->iov.iov_base, size);
+    if (read_all(work) && work->read_crc != work->source.file_crc) {
+        finish(work, TIER_E_LOCAL, "the local segment has changed since its batches were verified");
+        return;
+    }
     if (work->input == NULL) {
         work->part_used += size;
         part_grown(work);

@@ -13,6 +13,7 @@
 /* What is uploaded. */
 struct tier_source {
     struct io_file *file; /* The batches: segment->size_bytes from position 0. */
+    uint32_t file_crc;    /* Their CRC-32C. If other bytes are read, the upload fails. */
     /* By enum tier_index. An empty transaction index is not uploaded. */
     struct view indexes[TIER_INDEX_COUNT];
     int32_t broker_id; /* For the description in the manifest. */

@@ -330,6 +330,7 @@ static void upload(struct tier_task *task)
     const struct log_export *export = &task->export;
     struct tier_source source = {
         .file = export->file,
+        .file_crc = export->file_crc,
         .indexes[TIER_INDEX_OFFSET] = export->offset_index,
         .indexes[TIER_INDEX_TIME] = export->time_index,
         .indexes[TIER_INDEX_PRODUCERS] = export->producer_snapshot,

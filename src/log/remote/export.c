@@ -15,6 +15,7 @@
 #include "log/partition/read.h"
 #include "log/partition/replay.h"
 #include "log/partition/segment_list.h"
+#include "record/crc.h"
 
 #define SNAPSHOT_BYTES_MAX (512U * 1024U * 1024U)
 #define SLICE_BYTES        (4U * 1024U * 1024U) /* The shard's other jobs run between slices. */
@@ -31,6 +32,7 @@ struct export_job {
 
     struct io_op slice;
     uint32_t at_bytes;              /* Of the next batch to check. */
+    uint32_t file_crc;              /* Of the bytes before it. */
     uint32_t since_index_bytes;     /* Checked since the last index entry. */
     struct log_content_crc checked; /* Its offset is the lowest that the next batch may have. */
     struct segment_times max_time;
@@ -179,6 +181,22 @@ static int slice_index_abort(struct export_job *job, struct scan *scan)
     return 0;
 }
 
+/* Add the scanned batch to the file's CRC. One that exceeds the window is read again for that, and
+ * so checked again. Returns as slice_check_batch(). */
+static int slice_add_bytes(struct export_job *job, struct scan *scan)
+{
+    struct batch_header again;
+    struct view batch = scan_batch(scan);
+    if (batch.null) return scan_failure(scan);
+    if (batch.size > SCAN_WINDOW_LARGE &&
+        (batch_header_load(batch, &again) != RECORD_OK || batch_size(&again) != batch.size ||
+         again.base_offset != scan->header.base_offset ||
+         again.leader_epoch != scan->header.leader_epoch || !batch_crc_valid(&again, batch)))
+        return LOG_E_DAMAGED;
+    job->file_crc = crc_32c_more(job->file_crc, batch.data, batch.size);
+    return LOG_OK;
+}
+
 /* LOG_OK, LOG_E_DAMAGED, LOG_E_MEMORY or -errno. */
 static int slice_check_batch(struct export_job *job, struct scan *scan)
 {
@@ -198,6 +216,8 @@ static int slice_check_batch(struct export_job *job, struct scan *scan)
     if (scan->header.magic >= 2 && scan->header.leader_epoch != -1 && epoch >= 0 &&
         scan->header.leader_epoch != epoch)
         return LOG_E_DAMAGED;
+    int added = slice_add_bytes(job, scan);
+    if (added != LOG_OK) return added;
     job->has_gap |= scan->header.magic >= 2 && first > job->checked.offset;
     struct segment_indexes out = {info->base, &job->offsets, &job->times, &job->max_time};
     bool due = job->since_index_bytes > job->interval_bytes;
@@ -241,6 +261,7 @@ static void export_done(struct log_export *export, int result)
         if (job->max_time.max_timestamp_ms >= 0)
             export->info.largest_ms = job->max_time.max_timestamp_ms;
         export->file = job->file->file;
+        export->file_crc = job->file_crc;
         export->content_crc = job->checked.value;
         export->has_gap = job->has_gap || job->checked.offset < export->info.end;
         export->offset_index = index_view(&job->offsets);

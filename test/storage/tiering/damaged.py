@@ -4,6 +4,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import batches
+import holds
 import rounds
 from dohle import check_dohle, run_dohle
 from incomplete import DELETE_LOCAL, await_local_start, keys_of
@@ -125,6 +126,33 @@ def healed_before_the_upload(name: str, change: Callable[[bytes], bytes]) -> Cal
     return test
 
 
+def a_segment_that_is_damaged_after_its_check_is_not_uploaded() -> None:
+    """The upload reads the segment again once its start is recorded. Without the download of the copy, nothing else would notice."""
+    extra = {"rlmm.config.remote.log.metadata.topic.replication.factor": 1, "dohle.tier.verify.contents": "false", "dohle.journal.enable": "false"}
+    with new_store() as store, Cluster(combined=["dohle"], brokers=["dohle"], settings=settings(store) | extra) as cluster:
+        files = holds.Files.of(cluster[1])
+        cluster.start()
+        cluster.create_topic(METADATA, assignment=[[1]], configs={"retention.ms": -1})
+        cluster.create_topic("t", assignment=[[2, 1]], configs=TIERED | KEEP_LOCAL)
+        t = Partition(Broker(cluster[2].port, cluster[2].http), "t")
+        t.produce(5)
+        wait_for("the first copy", lambda: t.status().get("copiedEndOffset") == 4)
+        t.broker.configure("t", NO_COPYING)
+        t.produce(4)
+        with files.syncs(f"*/{METADATA}-0/*.log") as hold:
+            t.broker.configure("t", {"remote.log.copy.disable": "false"} | DELETE_LOCAL)
+            hold.wait()
+            with open(cluster[2].directory / f"t-0/{4:020}.log", "r+b") as segment:
+                damaged = segment.read()[400] ^ 1
+                segment.seek(400)
+                segment.write(bytes([damaged]))
+        await_local_start(t, 8)
+        cluster.wait_in_sync()
+        wait_for("the healed leader", lambda: cluster.elect_preferred_leaders() and cluster.partitions("t")[0]["LeaderId"] == 2)
+        t.verify(0, 9)
+        assert "has changed since its batches were verified" in cluster[2].output(10**7)
+
+
 def a_healed_segment_is_compared_with_its_copy_again() -> None:
     """The copy has the hole that the leader had. Broker 2 has had it too, and has verified the copy."""
     extra = {"rlmm.config.remote.log.metadata.topic.replication.factor": 1}
@@ -186,6 +214,6 @@ CASES = (
     healed_before_the_upload("without_a_batch", without_a_batch),
     healed_before_the_upload("without_its_last_batch", lambda segment: segment[:-BATCH_BYTES]),
     healed_before_the_upload("with_a_flipped_bit", lambda segment: segment[:400] + bytes([segment[400] ^ 1]) + segment[401:]),
-    a_healed_segment_is_compared_with_its_copy_again,
+    a_segment_that_is_damaged_after_its_check_is_not_uploaded, a_healed_segment_is_compared_with_its_copy_again,
     replaced_with_a_flipped_bit("a_copy_with_a_flipped_bit_is_replaced", {}),
     replaced_with_a_flipped_bit("a_compressed_copy_with_a_flipped_bit_is_replaced", {"rsm.config.compression.enabled": "true"}))
