@@ -418,6 +418,22 @@ static bool is_doubtful(struct logs *logs,
            bit_flip_detect(logs->io, path, text, &difference) == 0 && difference != 0;
 }
 
+static void correct_checkpoint(struct logs *logs,
+                               enum checkpoint_kind kind,
+                               const char *path,
+                               struct disk_bytes *bytes)
+{
+    int corrected = kind == CHECKPOINT_OF_RECOVERY || kind == CHECKPOINT_OF_WATERMARKS
+                        ? bit_flip_correct_unless_lower(logs->io, path, bytes)
+                        : bit_flip_correct(logs->io, path, bytes);
+    if (corrected <= 0 || !logs_is_first_shard(logs)) return;
+    logs_say(logs, "correcting a flipped bit in the checkpoint file \"%s\"", path);
+    logs->changed.recovery_points |= kind == CHECKPOINT_OF_RECOVERY;
+    logs->changed.start_offsets |= kind == CHECKPOINT_OF_STARTS;
+    logs->changed.high_watermarks |= kind == CHECKPOINT_OF_WATERMARKS;
+    logs->changed.cleaner_offsets |= kind == CHECKPOINT_OF_CLEANER;
+}
+
 static int open_checkpoint(struct log_directory *directory,
                            enum checkpoint_kind kind,
                            checkpoint_taker *take)
@@ -433,12 +449,7 @@ static int open_checkpoint(struct log_directory *directory,
         return LOGS_OK;
     }
     if (error < 0) return open_failed(directory, error, "read", name);
-    if ((kind == CHECKPOINT_OF_STARTS || kind == CHECKPOINT_OF_CLEANER) &&
-        bit_flip_correct(logs->io, path.text, &bytes) > 0 && logs_is_first_shard(logs)) {
-        logs_say(logs, "correcting a flipped bit in the checkpoint file \"%s\"", path.text);
-        logs->changed.start_offsets |= kind == CHECKPOINT_OF_STARTS;
-        logs->changed.cleaner_offsets |= kind == CHECKPOINT_OF_CLEANER;
-    }
+    correct_checkpoint(logs, kind, path.text, &bytes);
     struct view text = view_of(bytes.data, bytes.size_bytes);
     bool enough = true;
     if (text.size > 0 && !checkpoint_valid(text, true)) { /* An empty file has no entries. */

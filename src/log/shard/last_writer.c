@@ -126,8 +126,9 @@ void last_writer_take_over(struct io *io, const char *path, const struct writer_
     if (walk.writer != LAST_WRITER_SELF && walk.writer != LAST_WRITER_NONE)
         (void)io_disk_list(io, path, visit_partition, &walk);
     /* First, because a stamp on only the other two files would show another server. */
-    bool stamped = evidence->watermarks == STAMP_NO_FILE || evidence->watermarks == STAMP_CURRENT ||
-                   bit_flip_stamp(io, disk_join(path, CHECKPOINT_WATERMARK).text);
+    struct disk_path watermarks = disk_join(path, CHECKPOINT_WATERMARK);
+    if (evidence->watermarks == STAMP_OUTDATED) bit_flip_renew(io, watermarks.text);
+    bool stamped = evidence->watermarks != STAMP_ABSENT || bit_flip_stamp(io, watermarks.text);
     if (stamped && !is_stamped(evidence->meta))
         (void)bit_flip_stamp(io, disk_join(path, META_NAME).text);
     if (stamped && !is_stamped(evidence->sync_marker))

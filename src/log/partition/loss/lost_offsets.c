@@ -7,7 +7,7 @@
 /* A batch counts its offsets in 31 bits. */
 #define BATCH_OFFSETS_MAX (INT64_C(1) << 30)
 
-/* A larger loss is a wrong number in a checkpoint file, which has no checksum. */
+/* A larger loss is a wrong number in a checkpoint file, which may lack its checksum. */
 #define LOST_OFFSETS_MAX (INT64_C(1) << 40)
 
 static struct buf *empty_batch(const struct log *log, int32_t leader_epoch, int64_t offset_count)
