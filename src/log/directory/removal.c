@@ -7,9 +7,13 @@
 #include "io/shrink.h"
 #include "log/directory/freeing.h"
 #include "log/format/disk_tree.h"
+#include "log/format/loss_marker.h"
+#include "log/format/missing_segments.h"
 #include "log/format/names.h"
 #include "log/format/partition_metadata.h"
+#include "log/format/partition_state.h"
 #include "log/format/set_aside.h"
+#include "log/format/verified_offset.h"
 #include "log/partition/failure.h"
 
 #define RETRY_MS     250
@@ -18,7 +22,10 @@
 
 /* ---- the jobs -------------------------------------------------------------------------------- */
 
-enum { REMOVAL_UNFINISHED = 1 }; /* The job is repeated when its large file has been freed. */
+enum {
+    REMOVAL_UNFINISHED = 1, /* The job is repeated when its large file has been freed. */
+    REMOVAL_KEPT,           /* The directory has other files, and is a -stray one now. */
+};
 
 struct walk {
     struct io *io;
@@ -27,21 +34,70 @@ struct walk {
     int result;
 };
 
-/* Only the log's own files: the partition directory may be a link to a place that holds others. */
+/* Whether Dohle or Kafka gives a file in a partition directory this name. */
+static bool is_log_file(const char *name)
+{
+    static const char *const names[] = {
+        CHECKPOINT_EPOCHS,     PARTITION_METADATA_NAME,    PARTITION_STATE_NAME, LOSS_MARKER_NAME,
+        MISSING_SEGMENTS_NAME, MISSING_SEGMENTS_COPY_NAME, VERIFIED_OFFSET_NAME};
+    static const char *const extensions[] = {".log",      ".index",   ".timeindex", ".txnindex",
+                                             ".snapshot", ".deleted", ".cleaned",   ".swap",
+                                             ".corrupt",  ".tmp"};
+    int64_t base;
+    const char *extension = strrchr(name, '.');
+    if (strlen(name) >= sizeof(struct segment_name)) return false;
+    if (extension != NULL && names_parse_segment_file(name, &base) != NULL)
+        for (size_t i = 0; i < ARRAY_SIZE(extensions); i++)
+            if (strcmp(extension, extensions[i]) == 0) return true;
+    bool temporary = extension != NULL && strcmp(extension, ".tmp") == 0;
+    struct view stem = view_of(name, temporary ? (size_t)(extension - name) : strlen(name));
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+        if (view_is(stem, names[i])) return true;
+    return false;
+}
+
 static bool remove_log_file(void *context, const char *name)
 {
     struct walk *walk = context;
     int64_t base;
+    if (!is_log_file(name)) return true;
     const char *suffix = names_parse_segment_file(name, &base);
-    bool ours = suffix != NULL || strcmp(name, CHECKPOINT_EPOCHS) == 0 ||
-                strcmp(name, PARTITION_METADATA_NAME) == 0;
-    if (!ours || strlen(name) >= sizeof(struct segment_name)) return true;
     int error = suffix != NULL && strncmp(suffix, ".log", strlen(".log")) == 0
                     ? freeing_unlink(walk->io, walk->freeing, walk->path, name)
                     : io_disk_unlink(walk->io, disk_join(walk->path, name).text);
     if (!disk_is_bad_path(error)) walk->result = error;
     if (walk->freeing->file != NULL) walk->result = REMOVAL_UNFINISHED;
     return walk->result == 0;
+}
+
+static bool find_other_file(void *context, const char *name)
+{
+    bool *found = context;
+    *found = !is_log_file(name);
+    return !*found;
+}
+
+static struct disk_path stray_path(const char *deleted)
+{
+    struct disk_path path = disk_path_of(deleted);
+    memcpy(strrchr(path.text, '-'), "-stray", sizeof("-stray"));
+    return path;
+}
+
+/* Other files cannot stay in a -delete directory: Kafka would remove them, and a start would take a
+ * lost partition of that name for a deleted one. If `path` is a link, they stay where they are. */
+static int remove_directory(struct io *io, const char *path)
+{
+    bool has_others = false;
+    if (names_parse(strrchr(path, '/') + 1).kind == NAMES_DELETE) {
+        int error = io_disk_list(io, path, find_other_file, &has_others);
+        if (error < 0 && !disk_is_bad_path(error)) return error;
+    }
+    if (!has_others) return disk_remove_tree(io, path);
+    int error = io_disk_unlink(io, path);
+    if (error != -EISDIR) return error;
+    error = io_disk_rename(io, path, stray_path(path).text);
+    return error < 0 ? error : REMOVAL_KEPT;
 }
 
 static int remove_segment(struct io *io, const struct removal *removal, struct log_freeing *freeing)
@@ -63,7 +119,7 @@ static int64_t removal_run(struct io *io, void *argument)
     struct log_freeing *freeing = &removal->directory->removals.freeing;
     if (removal->base >= 0) return remove_segment(io, removal, freeing);
     if (removal->is_file) return disk_unlink_if_there(io, removal->path);
-    if (removal->emptied) return disk_remove_tree(io, removal->path);
+    if (removal->emptied) return remove_directory(io, removal->path);
     struct walk walk = {.io = io, .path = removal->path, .freeing = freeing};
     int error = io_disk_list(io, removal->path, remove_log_file, &walk);
     return error < 0 && !disk_is_bad_path(error) ? error : walk.result;
@@ -170,7 +226,11 @@ static void removal_done(struct io_op *op)
         return;
     }
     reduce_count(directory, &removal->bytes, 0);
-    if (removal->emptied && set_aside_is_name(strrchr(removal->path, '/') + 1))
+    if (op->result == REMOVAL_KEPT)
+        logs_say(logs, "keeping \"%s\": the deleted log's directory had files that are not Dohle's",
+                 stray_path(removal->path).text);
+    if (op->result == REMOVAL_KEPT ||
+        (removal->emptied && set_aside_is_name(strrchr(removal->path, '/') + 1)))
         log_set_aside_changed(directory);
     if (removal->base >= 0 || removal->emptied) {
         removal_free(removal);
