@@ -6,6 +6,9 @@
 
 #include "base/arena.h"
 #include "base/uuid.h"
+#include "log/format/bit_flip.h"
+#include "log/format/checkpoint.h"
+#include "log/format/names.h"
 #include "log/format/partition_metadata.h"
 #include "record/control.h"
 
@@ -149,13 +152,66 @@ int restore_log_open(struct restore_log *log,
     return result != 0 ? result : each_file(log, delete_partial);
 }
 
+bool restore_log_set_start(struct restore_log *log, int64_t start)
+{
+    if (log->staged == NULL || start <= log->offset_first) return true;
+    const struct restore_staged *second = log->staged->next;
+    if (start >= (second != NULL ? second->offset_first : log->offset_end)) return false;
+    log->start = start;
+    return true;
+}
+
+/* Returns the number of the other partitions' lines. `out` may be NULL. */
+static uint32_t copy_other_starts(struct view text, const struct dir_name *own, struct sink *out)
+{
+    uint32_t count = 0;
+    struct checkpoint_reader reader = checkpoint_read(text, true);
+    for (struct checkpoint_entry line; checkpoint_next(&reader, &line);) {
+        if (line.number == own->partition && view_equal(line.topic, own->topic)) continue;
+        if (out != NULL) checkpoint_add(out, &line);
+        count++;
+    }
+    return reader.invalid ? 0 : count;
+}
+
+/* As for the node, a malformed file has no lines. */
+static int store_start(struct restore_log *log)
+{
+    struct mem *mem = log->arena->mem;
+    struct disk_path directory = log->path;
+    char *slash = strrchr(directory.text, '/');
+    *slash = '\0';
+    struct dir_name own = names_parse(slash + 1);
+    struct disk_path path = disk_join(directory.text, CHECKPOINT_START);
+    struct disk_bytes old;
+    int result = disk_read_whole(log->io, mem, path.text, CHECKPOINT_BYTES_MAX, &old);
+    if (result == 0) result = bit_flip_correct(log->io, path.text, &old);
+    struct view text = old.size_bytes > 0 ? view_of(old.data, old.size_bytes) : VIEW_EMPTY;
+    uint32_t others = copy_other_starts(text, &own, NULL);
+    struct sink out;
+    sink_init(&out, mem, CHECKPOINT_BYTES_MAX);
+    checkpoint_begin(&out, others + (log->start > 0));
+    if (others > 0) (void)copy_other_starts(text, &own, &out);
+    if (log->start > 0)
+        checkpoint_add(&out, &(struct checkpoint_entry){own.topic, own.partition, log->start});
+    if (result >= 0 || result == -ENOENT)
+        result = out.fault != SINK_OK
+                     ? -ENOMEM
+                     : disk_replace(log->io, directory.text, CHECKPOINT_START, sink_view(&out));
+    sink_free(&out);
+    disk_free(mem, &old);
+    return result;
+}
+
 int restore_log_commit(struct restore_log *log)
 {
     assert(log->file == NULL);
     if (log->offset_end < 0) return 0;
     char epochs[48]; /* A tiered log takes its start offset from them. */
-    (void)snprintf(epochs, sizeof(epochs), "0\n1\n0 %lld\n", (long long)log->offset_first);
-    int result = each_file(log, delete_others);
+    (void)snprintf(epochs, sizeof(epochs), "0\n1\n0 %lld\n",
+                   (long long)MAX(log->offset_first, log->start));
+    int result = store_start(log);
+    if (result == 0) result = each_file(log, delete_others);
     if (result == 0) result = io_disk_sync_dir(log->io, log->path.text);
     if (result == 0) result = publish(log);
     if (result == 0) result = each_file(log, delete_staged);

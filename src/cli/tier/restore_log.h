@@ -18,6 +18,7 @@ struct restore_log {
     struct arena *arena;
     struct disk_path path;            /* Of the partition's directory. */
     int64_t offset_first, offset_end; /* Both -1 while it is empty. */
+    int64_t start;                    /* The log start offset, if it is above `offset_first`. */
     uint64_t size_bytes;
     uint32_t reused;  /* Segments that an earlier run had staged. */
     uint32_t aborted; /* Transactions that restore_log_finish() has ended. */
@@ -61,8 +62,11 @@ MUST_USE int restore_log_roll(struct restore_log *log, const struct restore_rang
 /* Aborts the transactions that have no marker, which would block read_committed for ever. */
 MUST_USE int restore_log_finish(struct restore_log *log);
 
-/* Replaces the empty log by the staged segments. The node must then recover it, so the caller
- * removes the clean shutdown file first. */
+/* Hides the records below `start`. False: that would delete a whole segment, so nothing changes. */
+MUST_USE bool restore_log_set_start(struct restore_log *log, int64_t start);
+
+/* Replaces the empty log by the staged segments, and its line of log-start-offset-checkpoint. The
+ * node must then recover it, so the caller removes the clean shutdown file first. */
 MUST_USE int restore_log_commit(struct restore_log *log);
 
 /* Deletes what is staged and cannot be reused. */

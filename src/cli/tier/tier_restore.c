@@ -312,6 +312,28 @@ static enum cli_exit check_covered(struct restore *r, struct target *target, int
     return lost ? give_up(r, target->damage) : CLI_OK;
 }
 
+/* A segment's leader epochs begin at the log start offset at the time of its upload. Whole segments
+ * below it should have been deleted. If they are still there, they may be what is to be recovered.
+ */
+static void choose_start(struct restore *r, struct target *target)
+{
+    const struct restore_source *last = target->sources;
+    for (const struct restore_source *s = last; s < target->sources + target->source_count; s++)
+        if (s->until > last->until ||
+            (s->until == last->until && s->upload_wall_ms > last->upload_wall_ms))
+            last = s;
+    if (last->until == 0 || last->epoch_count == 0) return;
+    int64_t start = last->epochs[0].start;
+    if (restore_log_set_start(&target->log, start)) return;
+    cli_warn(
+        r->cli,
+        "%s-%d: the store still has whole segments below the log start offset %lld, and they "
+        "are restored too; `dohle topic delete-records %s --partition %d --before-offset %lld` "
+        "deletes their records",
+        r->topic, last->partition.partition, (long long)start, r->new_name,
+        last->partition.partition, (long long)MIN(start, target->log.offset_end));
+}
+
 static enum cli_exit download(struct restore *r, struct target *target)
 {
     const struct restore_source *end = target->sources + target->source_count;
@@ -322,6 +344,7 @@ static enum cli_exit download(struct restore *r, struct target *target)
         if (code == CLI_OK) code = copy_segment(r, target, s);
     }
     if (code == CLI_OK) code = check_covered(r, target, INT64_MAX);
+    if (code == CLI_OK) choose_start(r, target);
     int error = code == CLI_OK ? restore_log_finish(&target->log) : 0;
     return error != 0
                ? FAIL(r, "could not write to %s: %s", target->log.path.text, say_errno(error))
@@ -468,7 +491,7 @@ static enum cli_exit commit(struct restore *r)
             out_text(&r->cli->out, "no records\n");
         else
             out_format(&r->cli->out, "restored offsets %lld to %lld, %llu bytes\n",
-                       (long long)log->offset_first,
+                       (long long)MAX(log->offset_first, log->start),
                        (long long)(log->offset_end - log->aborted - 1),
                        (unsigned long long)log->size_bytes);
         if (log->reused > 0)
@@ -575,6 +598,7 @@ static int run(struct cli *cli)
     for (struct target *t = r.targets; t != NULL; t = t->next) {
         restore_log_close(&t->log);
         start_restore_owner(t->log.io, t->directory->path, t->log.path.text);
+        start_restore_owner(t->log.io, t->directory->path, t->directory->path);
     }
     for (uint32_t i = 0; i < r.dir_count; i++)
         io_disk_close(r.session.store.io, r.dirs[i].lock);
