@@ -35,9 +35,6 @@ static const char unreadable_copy[] =
     "records are unavailable.";
 static const char header_unnoticed[] =
     "A damaged base offset or leader epoch [can go unnoticed](healing.md#limits).";
-static const char checkpoint_digits[] =
-    "A [wrong number in a checkpoint file](storage-failures.md) can expose unreplicated records, "
-    "or delete records.";
 static const char elect_leader[] =
     "[Elect a leader](../repair/offline-partition.md) if no available replica is known to have "
     "all committed records.";
@@ -115,11 +112,6 @@ const struct excuse_row excuse_table[EXCUSES] = {
                   "once records have been deleted.",
         .effect = "Once all of a producer's batches are deleted, a delayed retry can make the "
                   "broker reject its next batch."},
-    [EXCUSE_LOOKUP_AFTER_DELETION] = {
-        "lookup-after-deletion", EXCUSE_RELAXED, EXCUSE_IN_SINGLE, 26,
-        .reason = "A lookup by time may find no record if a deleted one is young enough.",
-        .effect = "A lookup by timestamp can find no offset if a deleted record matches it, as "
-                  "in Kafka."},
     [EXCUSE_LOG_START_FALLS] = {
         "log-start-falls", EXCUSE_RELAXED, EXCUSE_IN_SINGLE, 21,
         .reason = "After a restart, a log may start at a lower offset than a client has seen, but "
@@ -307,11 +299,6 @@ const struct excuse_row excuse_table[EXCUSES] = {
         .reason = "large-offsets makes no gap in a damaged log, because no other replica could "
                   "confirm it.",
         .effect = "In a compacted log, a gap in the offsets can hide a loss."},
-    [EXCUSE_UPLOAD_SPARED] = {
-        "upload-spared", EXCUSE_SPARED, EXCUSE_IN_BIT_ROT, 28,
-        .reason = "The segment that is uploaded next is not damaged.",
-        .effect = "A segment that is damaged during its upload reaches tiered storage with the "
-                  "damage."},
     [EXCUSE_SECOND_COPY_SPARED] = {
         "second-copy-spared", EXCUSE_SPARED, EXCUSE_IN_BIT_ROT, 174,
         .reason = "With reassignments, a batch is damaged on only one replica, because any two "
@@ -321,14 +308,11 @@ const struct excuse_row excuse_table[EXCUSES] = {
         "lasting-read-error-spared", EXCUSE_SPARED, EXCUSE_IN_BIT_ROT, 19,
         .reason = "Only single reads fail, because the disk may have the last intact copy.",
         .effect = unreadable_copy},
-    [EXCUSE_WATERMARK_DIGIT_SPARED] = {
-        "watermark-digit-spared", EXCUSE_SPARED, EXCUSE_IN_BIT_ROT, 42,
-        .reason = "No flip turns a digit of replication-offset-checkpoint into another digit.",
-        .effect = checkpoint_digits},
-    [EXCUSE_SECOND_START_FLAW_SPARED] = {
-        "second-start-flaw-spared", EXCUSE_SPARED, EXCUSE_IN_BIT_ROT, 33,
-        .reason = "log-start-offset-checkpoint gets only one flaw.",
-        .effect = checkpoint_digits},
+    [EXCUSE_SECOND_CHECKPOINT_FLAW_SPARED] = {
+        "second-checkpoint-flaw-spared", EXCUSE_SPARED, EXCUSE_IN_BIT_ROT, 60,
+        .reason = "The checkpoints of log start offsets and high watermarks each get one flaw.",
+        .effect = "[Several flipped bits](storage-failures.md#corruption) in a checkpoint file can "
+                  "expose unreplicated records, or delete records."},
     [EXCUSE_VOTER_METADATA_SPARED] = {
         "voter-metadata-spared", EXCUSE_SPARED, EXCUSE_IN_BIT_ROT, 73,
         .reason = "The metadata log of the only voter, or of a voter of a dynamic quorum, is not "

@@ -29,18 +29,6 @@ static void wrong(struct history *history, const struct places_one *one, const c
         (long long)one->start_high, (long long)one->high_low);
 }
 
-/* May a record that was deleted, or may have been, be as young as this one? */
-static bool deleted_as_young(const struct history *history,
-                             const struct places_one *one,
-                             int64_t timestamp_ms)
-{
-    struct known known;
-    for (int64_t at = 0; at < one->start_high; at++)
-        if (!known_at(history, one->log, at, &known) || known.timestamp_ms >= timestamp_ms)
-            return true;
-    return false;
-}
-
 /* The record of the answer is as it says. */
 static void judge_found(struct history *history, const struct places_one *one)
 {
@@ -72,10 +60,7 @@ static void judge_time(struct history *history, const struct places_one *one)
     for (int64_t at = one->start_high; at < end; at++) {
         if (!known_at(history, one->log, at, &known) || known.timestamp_ms < one->timestamp)
             continue;
-        if (one->offset < 0 && deleted_as_young(history, one, one->timestamp))
-            history_excuse(history, EXCUSE_LOOKUP_AFTER_DELETION);
-        else
-            wrong(history, one, "P1: an earlier record is young enough");
+        wrong(history, one, "P1: an earlier record is young enough");
         return;
     }
 }
@@ -96,11 +81,7 @@ static void judge_largest(struct history *history, const struct places_one *one)
         return;
     }
     judge_none(history, one);
-    if (!one->quiet || largest_ms < 0) return;
-    if (deleted_as_young(history, one, largest_ms))
-        history_excuse(history, EXCUSE_LOOKUP_AFTER_DELETION);
-    else
-        wrong(history, one, "P2: there are records");
+    if (one->quiet && largest_ms >= 0) wrong(history, one, "P2: there are records");
 }
 
 static void judge_latest(struct history *history, const struct places_one *one)

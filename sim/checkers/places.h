@@ -13,10 +13,7 @@
  *       is nothing tiered; in a tiered log, those three lie within the committed records
  *   P4  an epoch's end lies behind its records and those before, and not behind those of later ones
  *   P5  a leader epoch of the client's own that is too old or too new is refused, and only that; so
- *       is a time that the version does not know
- *
- * Where records were deleted, Kafka's rule by time looks at one segment: the first one that has a
- * record young enough, which may be a deleted one; then there may be none. */
+ *       is a time that the version does not know */
 #pragma once
 
 #include "sim/checkers/history.h"

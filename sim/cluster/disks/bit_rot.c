@@ -1,5 +1,4 @@
 /* bit_rot.c - chooses files and damages them; see bit_rot.h. */
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -9,7 +8,6 @@
 #include "log/format/checkpoint.h"
 #include "log/format/names.h"
 #include "log/journal/journal_format.h"
-#include "log/log_remote.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
 #include "log/segment/file_cache.h"
@@ -218,12 +216,6 @@ static const struct segment *segment_of(const struct log *log, const char *path)
     return found ? log->segments[at] : NULL;
 }
 
-static bool may_be_uploading(const struct log *log, const struct segment *segment)
-{
-    return segment != NULL && log_is_tiered(log) && segment != log_active(log) &&
-           segment->base <= MAX(log_remote_end(log), log->start);
-}
-
 /* Whether the broker may send the byte without checking it. The simulated disk has no page cache
  * that would keep the right value meanwhile. `segment` may be NULL. */
 static bool is_trusted(const struct segment *segment, uint32_t at_bytes)
@@ -244,7 +236,6 @@ static bool is_spared(struct world *world,
                       enum replica_flaw_kind kind)
 {
     const struct segment *segment = segment_of(log, path);
-    if (may_be_uploading(log, segment)) return excuse(world, EXCUSE_UPLOAD_SPARED);
     if (kind == REPLICA_FLAW_EPOCH && (segment == NULL || segment->epochs != SEGMENT_EPOCHS_AGREE))
         return excuse(world, EXCUSE_UNCHECKED_EPOCH_SPARED);
     return kind == REPLICA_FLAW_NEAR_OFFSET &&
@@ -305,20 +296,11 @@ static bool may_damage(struct world *world, const struct server *server, enum fe
     return replaceable;
 }
 
-/* No broker can notice that. See "Corruption" in docs/reference/storage-failures.md. */
-static bool changes_high_watermark(const struct choice *choice, const struct sim_flaw *flaw)
-{
-    uint8_t byte =
-        sim_node_peek(choice->server->base.machine, choice->path.text).data[flaw->at_bytes];
-    return strstr(choice->path.text, CHECKPOINT_WATERMARK) != NULL && flaw->flipped != 0 &&
-           isdigit(byte) && isdigit(byte ^ flaw->flipped);
-}
-
 /* The checksum corrects one bit. */
-static bool is_second_flaw_of_starts(const struct choice *choice)
+static bool is_second_checkpoint_flaw(const struct choice *choice)
 {
-    const char *path = choice->path.text;
-    return strcmp(strrchr(path, '/') + 1, CHECKPOINT_START) == 0 &&
+    const char *path = choice->path.text, *name = strrchr(path, '/') + 1;
+    return (strcmp(name, CHECKPOINT_START) == 0 || strcmp(name, CHECKPOINT_WATERMARK) == 0) &&
            sim_flaws_of(choice->server->base.machine, path).count > 0;
 }
 
@@ -339,7 +321,7 @@ static void damage_any_file(struct world *world)
     for (uint32_t i = 0; i < choice.server->base.shape.log_dir_count; i++)
         sim_files_walk(choice.server->base.machine, cluster_log_dirs[i], consider, &choice);
     if (choice.seen == 0 ||
-        (is_second_flaw_of_starts(&choice) && excuse(world, EXCUSE_SECOND_START_FLAW_SPARED)))
+        (is_second_checkpoint_flaw(&choice) && excuse(world, EXCUSE_SECOND_CHECKPOINT_FLAW_SPARED)))
         return;
 
     bool loses_sector = world->features[FEATURE_UNREADABLE_SECTORS] && chance_percent(chance, 30);
@@ -362,10 +344,7 @@ static void damage_any_file(struct world *world)
     if (!world->features[FEATURE_ROT_HEADERS] &&
         replica_files_flips_header(choice.path.text, content, &flaw))
         return;
-    if (changes_high_watermark(&choice, &flaw))
-        excuse(world, EXCUSE_WATERMARK_DIGIT_SPARED);
-    else
-        (void)add_flaw(world, choice.server, choice.path.text, flaw);
+    (void)add_flaw(world, choice.server, choice.path.text, flaw);
 }
 
 void bit_rot_tick(struct world *world)
