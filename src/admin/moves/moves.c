@@ -16,25 +16,13 @@ static bool is_own(const struct moves *moves, const struct saved_config *command
            view_is(command->values[0], moves->command);
 }
 
-/* Failures are reported, but are no reason to leave the moves or the throttles as they are. */
-static void update_marker(struct moves *moves, bool wanted)
-{
-    bool present = false;
-    if (moves->saved.supported && (wanted || throttles_read_marker(moves->talk, &present)) &&
-        present != wanted)
-        (void)throttles_write_marker(moves->talk, wanted);
-}
-
 static bool save_command(struct moves *moves)
 {
     if (is_own(moves, saved_configs_command(&moves->saved))) return true;
     struct saved_config *entry =
         saved_configs_add(moves->talk, &moves->saved, "command", "running",
                           (struct view[]){view_of_string(moves->command), VIEW_NULL});
-    if (entry == NULL || !saved_configs_store(moves->talk, &moves->saved, entry, true))
-        return false;
-    update_marker(moves, false);
-    return true;
+    return entry != NULL && saved_configs_store(moves->talk, &moves->saved, entry, true);
 }
 
 static bool restore_throttles(struct moves *moves)
@@ -72,8 +60,6 @@ static bool clean_up(struct moves *moves, struct moves_batch *batch)
 {
     struct saved_config *command = saved_configs_command(&moves->saved);
     if (!moves_keep_lock(moves) && moves->left_running) return true;
-    /* First, so that a broker whose metadata lags has the marker or the saved copies. */
-    if (moves->cut_short) update_marker(moves, true);
     return restore_throttles(moves) &&
            (command == NULL || saved_configs_store(moves->talk, &moves->saved, command, false));
 }
@@ -143,7 +129,6 @@ static enum moves_result conclude(struct moves *moves, const struct moves_batch 
 {
     moves->show(moves, NULL);
     if (going) return batch->before.done == batch->before.total ? MOVES_DONE : MOVES_PARTLY;
-    moves->cut_short = moves->lock.state != MOVES_LOCK_NONE;
     if (!moves->left_running)
         talk_report(moves->talk, TALK_ERROR,
                     "unfinished moves were cancelled; run the command again to continue");
@@ -273,11 +258,11 @@ static int32_t stop_commands(struct moves *moves, bool all)
 {
     struct moves_holder holder;
     int32_t others = 0;
-    moves->cut_short = saved_configs_command(&moves->saved) != NULL ||
-                       throttles_restorable(moves->talk, &moves->saved);
+    moves->found_command = saved_configs_command(&moves->saved) != NULL ||
+                           throttles_restorable(moves->talk, &moves->saved);
     for (struct saved_config *entry = moves->saved.first; entry != NULL; entry = entry->next) {
         if (!moves_lock_holder(entry, &holder)) continue;
-        moves->cut_short = true;
+        moves->found_command = true;
         if (!all && !is_own(moves, entry) && !moves_lock_holder_is_gone(moves->talk, &holder))
             others++;
         else if (!saved_configs_store(moves->talk, &moves->saved, entry, false))
@@ -314,6 +299,5 @@ int32_t moves_cancel(struct moves *moves, int32_t broker)
             refused++;
         }
     if (list == NULL || commands < 0 || refused > 0 || !current) return -1;
-    moves->cancelled_count = reassignments_count(list) - others;
     return commands + others;
 }

@@ -31,10 +31,9 @@ struct moves {
 
     struct saved_configs saved;
     struct moves_lock lock;
-    int32_t cancelled_count; /* The reassignments that moves_cancel() has cancelled. */
-    bool cut_short;          /* It has stopped early, or has cancelled another run. */
-    bool started;            /* It has run a batch, and may have throttles to restore. */
-    bool left_running;       /* Moves could not be cancelled, so their throttles stay. */
+    bool found_command; /* moves_cancel() has found a running command, or what one has left. */
+    bool started;       /* It has run a batch, and may have throttles to restore. */
+    bool left_running;  /* Moves could not be cancelled, so their throttles stay. */
 };
 
 enum moves_result {

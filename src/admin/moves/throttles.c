@@ -9,7 +9,6 @@
 #include "core/config.h"
 #include "text/out.h"
 
-#define MARKER     "dohle.throttles.restored"
 #define NAME_BYTES 256
 
 enum { LEADER, FOLLOWER, SIDES };
@@ -256,23 +255,4 @@ bool throttles_remove_all(struct talk *talk)
         done &= set(talk, (struct configs_resource){CONFIGS_BROKER, name}, none);
     }
     return done;
-}
-
-bool throttles_read_marker(struct talk *talk, bool *present)
-{
-    struct configs configs;
-    *present = false;
-    if (!configs_describe(talk, (struct configs_resource){CONFIGS_BROKER, ""}, &configs))
-        return false;
-    for (size_t i = 0; i < configs.count; i++)
-        *present |= view_is(configs.items[i].name, MARKER);
-    return true;
-}
-
-bool throttles_write_marker(struct talk *talk, bool present)
-{
-    configs_change change = {.name = VIEW(MARKER),
-                             .config_operation = present ? CONFIGS_SET : CONFIGS_DELETE,
-                             .value = present ? VIEW("true") : VIEW_NULL};
-    return configs_alter(talk, (struct configs_resource){CONFIGS_BROKER, ""}, &change, 1);
 }

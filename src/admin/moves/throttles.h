@@ -36,9 +36,3 @@ bool throttles_restorable(const struct talk *talk, const struct saved_configs *s
 
 /* Deletes the throttles of all topics and available brokers, whoever has set them. */
 MUST_USE bool throttles_remove_all(struct talk *talk);
-
-/* The marker says that the throttles are the operator's again after a cancellation, so that a
- * further --cancel keeps them. It outlives the saved copies, as a default config of the brokers
- * that has no other effect. */
-MUST_USE bool throttles_read_marker(struct talk *talk, bool *present);
-MUST_USE bool throttles_write_marker(struct talk *talk, bool present);

@@ -344,27 +344,23 @@ static int cancel(struct rebalance *r)
 {
     struct moves *moves = &r->command.moves;
     bool cancelled = moves_cancel(moves, -1) == 0;
-    bool marked = false;
+    bool removes = cli_has(r->cli, "remove-throttles");
     if (!moves_end(moves, cancelled) || !cancelled ||
-        (moves->saved.supported && !throttles_read_marker(moves->talk, &marked)))
+        (removes && !throttles_remove_all(moves->talk)))
         return CLI_FAILED;
-    /* Reassignments after the marker are another tool's, which may have set throttles too. */
-    bool restores = !cli_has(r->cli, "remove-throttles") &&
-                    (moves->cut_short || (marked && moves->cancelled_count == 0));
-    if (!restores &&
-        (!throttles_remove_all(moves->talk) ||
-         ((marked || moves->cut_short) && !throttles_write_marker(moves->talk, false))))
-        return CLI_FAILED;
-    if (restores && !moves->cut_short)
+    /* Nothing tells the throttles of another tool from the operator's. */
+    if (!removes && !moves->found_command)
         cli_hint(
             r->cli,
-            "your own throttles were restored before, and stay; `dohle cluster rebalance --cancel --remove-throttles` removes them");
+            "no throttle was changed; `dohle cluster rebalance --status` lists them, and `dohle cluster rebalance --cancel --remove-throttles` removes all");
     warn_about_fenced(moves->talk);
     if (cli_has(r->cli, "json"))
         out_text(&r->cli->out, "{\"cancelled\":true}\n");
     else
-        out_format(&r->cli->out, "cancelled all reassignments and %s replication throttles\n",
-                   restores ? "restored the previous" : "removed all");
+        out_format(&r->cli->out, "cancelled all reassignments%s\n",
+                   removes                ? " and removed all replication throttles"
+                   : moves->found_command ? " and restored the previous replication throttles"
+                                          : "");
     return CLI_OK;
 }
 
@@ -437,7 +433,7 @@ static const struct cli_option options[] = {
     CLI_FLAG(
         "cancel",
         0,
-        "Cancel all reassignments. Restore the throttles that an interrupted run has replaced, or else remove all."),
+        "Cancel all reassignments, and restore the throttles that an interrupted run has replaced."),
     CLI_FLAG("remove-throttles", 0, "With --cancel: remove all throttles, including your own."),
     CLI_FLAG("status", 0, "Show the running command, the moves, the cordons and the throttles."),
     TALK_OPTIONS,
