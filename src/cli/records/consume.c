@@ -460,10 +460,11 @@ static const struct cli_option options[] = {
         "earliest (the default; also --from-beginning), latest, an offset (12), a count from "
         "the end of each partition (-10), or a time (2026-11-30T10:00Z, -10m, @MILLISECONDS). "
         "A time without a zone is local."),
-    CLI_OPTION("until",
-               0,
-               "WHERE",
-               "Stop before this offset or time in each partition; written as for --from."),
+    CLI_OPTION(
+        "until",
+        0,
+        "WHERE",
+        "Only records before this offset or time; written as for --from. With a time, each partition is read to its end, because timestamps may be out of order."),
     CLI_OPTION("tail", 0, "N", "Read the last N records of each partition, like --from -N."),
     CLI_FLAG("follow", 'f', "Wait for new records until Ctrl-C or --count."),
     CLI_OPTION("count", 'n', "N", "Exit after printing at most N records."),

@@ -109,7 +109,7 @@ struct consume {
     rd_kafka_queue_t *queue;    /* For the results of a group's commits. */
     struct consume_headers *headers; /* Of a group's records. NULL until it is needed. */
     bool follow;
-    bool ends_at_time;   /* --until is a time, and the start is not after it. */
+    int64_t from_ms, until_ms; /* As in struct topic_reader_options. Only if --until is a time. */
     uint64_t limit;      /* Records; 0: no limit. */
     int64_t deadline_ms; /* Of --wait, on clock_now_ms(); 0: none. */
     bool hinted_at_wait;

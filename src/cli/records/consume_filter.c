@@ -106,21 +106,6 @@ static void hint_at_colon(struct cli *cli)
                  colon + 1 + strspn(colon + 1, " "));
 }
 
-static void warn_about_late_records(const struct consume *consume)
-{
-    for (uint32_t i = 0; consume->ends_at_time && i < consume->rows.count; i++) {
-        const struct consume_part *part = &consume->parts[i];
-        const struct offset_row *row = &consume->rows.items[i];
-        if (row->error != KAFKA_NONE || !part->done || part->behind_transaction ||
-            part->stop >= row->end)
-            continue;
-        cli_warn(
-            consume->client.cli,
-            "the search ended at each partition's first record at or after the --until time; omit --until to find older records that were written later");
-        return;
-    }
-}
-
 static void report_undecoded(const struct consume *consume, enum cli_exit code)
 {
     struct cli *cli = consume->client.cli;
@@ -162,7 +147,6 @@ bool consume_filter_report(struct consume *consume, enum cli_exit code)
                   client_count_text(consume->printed_count, matches));
     bool interrupted = cli_stop_signal != 0 && !consume->follow;
     if (interrupted) (void)cli_fail(cli, CLI_FAILED, "interrupted before the end of the search");
-    warn_about_late_records(consume);
     if (consume->printed_count == 0) hint_at_colon(cli);
     if (consume->printer.undecoded_count == 0) return !interrupted;
     report_undecoded(consume, code);

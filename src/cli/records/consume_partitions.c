@@ -52,8 +52,20 @@ static void check_range(struct consume *consume,
     if (cli_has(cli, start) && is_reversed(consume, from, until))
         cli_warn(cli, "the start (--%s %s) is after the end (--until %s)", start,
                  cli_value(cli, start), cli_value(cli, "until"));
-    else
-        consume->ends_at_time = until->where == CONSUME_TIME;
+}
+
+/* An earlier record may follow a later one, and no request finds it. So the partitions are read to
+ * their end, and the reader compares the timestamps. */
+static void select_period(struct consume *consume,
+                          const struct consume_from *from,
+                          const struct consume_from *until)
+{
+    int64_t from_ms = from->where == CONSUME_TIME ? from->number : 0;
+    if (until->where != CONSUME_TIME || until->number <= from_ms) return;
+    consume->from_ms = from_ms;
+    consume->until_ms = until->number;
+    for (uint32_t i = 0; i < consume->rows.count; i++)
+        consume->parts[i].stop = INT64_MAX;
 }
 
 static bool find_targets(struct consume *consume, const struct consume_from *where)
@@ -79,7 +91,10 @@ static bool plan(struct consume *consume,
         consume->parts[i].stop = until != NULL ? rows->items[i].target : INT64_MAX;
     if (!find_targets(consume, from)) return false;
     warn_about_offset(consume, from);
-    if (until != NULL) check_range(consume, from, until);
+    if (until != NULL) {
+        check_range(consume, from, until);
+        select_period(consume, from, until);
+    }
     /* Following would leave out the missing partitions for good. */
     if (!offsets_report(talk, rows)) consume->follow = false;
     for (uint32_t i = 0; i < rows->count && !consume->follow; i++) {
@@ -114,6 +129,8 @@ static struct topic_reader *open_reader(struct consume *consume, const struct co
     struct talk *talk = &consume->client.talk;
     struct topic_reader_options options = consume_reader_options(consume);
     options.filter = consume->filter;
+    options.from_ms = consume->from_ms;
+    options.until_ms = consume->until_ms;
     if (!consume->follow)
         options.patience_ms = talk->timeout_ms;
     else if (!cli_has(talk->cli, "partition"))
@@ -224,10 +241,10 @@ static bool take_step(struct reading *reading, bool is_idle)
     struct consume *consume = reading->consume;
     const struct client_security *security = &consume->client.talk.security;
     bool secured = security->tls != NULL || security->login != NULL;
-    if ((consume->follow || consume->filter != NULL) && consume_flush(consume) != CLI_OK)
-        return false;
+    bool searches = consume->filter != NULL || consume->until_ms != 0;
+    if ((consume->follow || searches) && consume_flush(consume) != CLI_OK) return false;
     if (!is_idle) consume->active_ms = clock_now_ms();
-    if (is_idle || consume->filter != NULL)
+    if (is_idle || searches)
         consume_idle(consume, secured ? topic_reader_problem(reading->reader) : "");
     if (consume->progress.on) update_progress(reading);
     client_progress_tell(&consume->progress);

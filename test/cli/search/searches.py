@@ -1,5 +1,6 @@
 """Runs drawn searches with `dohle consume`, and compares each result with the oracle's."""
 import collections
+import math
 import re
 import subprocess
 
@@ -34,7 +35,14 @@ def in_range(server, name, index, partition, options, committed):
 
     records = partition.visible(committed)[-options.get("tail", 0):]
     first, end = offset_of(options.get("from", "0")), offset_of(options.get("until", str(partition.end)))
-    return [record for record in records if first <= record.offset < end]
+    start_ms, end_ms = period_of(options)
+    return [record for record in records if first <= record.offset < (partition.end if start_ms < end_ms < math.inf else end)]
+
+
+def period_of(options):
+    """Timestamps are compared only if --until is a time."""
+    start, end = options.get("from", ""), options.get("until", "")
+    return (int(start[1:]) if start.startswith("@") else -math.inf, int(end[1:])) if end.startswith("@") else (-math.inf, math.inf)
 
 
 def check_searches(server, topic_count, search_count, seed, shrinks=False):
@@ -57,8 +65,9 @@ def check_searches(server, topic_count, search_count, seed, shrinks=False):
                          *["--ignore-case"] * any(c.ignores_case for c in conditions), *["--regex"] * any(c.is_regex for c in conditions),
                          *["--isolation-level=read_uncommitted"] * (not committed), *[f"--schema-registry={registry.url}"] * decodes)
         found = [tuple(map(int, line.split())) for line in done.stdout.splitlines()]
-        verdicts = {(index, record.offset): oracle.judge(conditions, record, decodes) for index, partition in enumerate(drawn[name])
-                    for record in in_range(server, name, index, partition, options, committed)}
+        start_ms, end_ms = period_of(options)
+        verdicts = {(index, record.offset): oracle.judge(conditions, record, decodes) if start_ms <= record.timestamp < end_ms else oracle.MISMATCH
+                    for index, partition in enumerate(drawn[name]) for record in in_range(server, name, index, partition, options, committed)}
         matches = [position for position, verdict in verdicts.items() if verdict == oracle.MATCH]
         undecided = oracle.UNDECIDED in verdicts.values()
         for index in range(len(drawn[name])):

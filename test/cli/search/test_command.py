@@ -83,14 +83,14 @@ def timed_topic(node, name, *times):
     return name
 
 
-def test_a_search_says_that_it_ended_before_late_records(node):
-    topic = timed_topic(node, "late", 1000, 9000, 2000)
+def test_a_period_has_its_late_records_and_no_others(node):
+    topic = timed_topic(node, "late", 1000, 9000, 2000, 500, 5000, 4999)
     done = consume(node, topic, "--grep", "a", "--until", "@1700000005000")
-    assert done.stdout == "a1000\n" and "the search ended at each partition's first record at or after the --until time" in done.stderr, done
-    for end in "@1700000009001", "1":
-        assert "warning" not in consume(node, topic, "--grep", "a", "--until", end).stderr
-    done = consume(node, topic, "--until", "@1700000005000")
-    assert (done.stdout, done.stderr) == ("a1000\n", "")
+    assert done.stdout.split() == ["a1000", "a2000", "a500", "a4999"] and "warning" not in done.stderr, done
+    for start, end, wanted in (0, 1000, "a500\n"), (1000, 2000, "a1000\n"), (2000, 5000, "a2000\na4999\n"), (5000, 9001, "a9000\na5000\n"), (2000, 2000, ""):
+        done = consume(node, topic, "--from", f"@{1700000000000 + start}", "--until", f"@{1700000000000 + end}")
+        assert (done.stdout, done.stderr) == (wanted, ""), done
+    assert consume(node, topic, "--until", "@0").stdout == ""
 
 
 def test_a_start_after_the_end_gets_a_warning(node):
