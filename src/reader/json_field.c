@@ -186,7 +186,8 @@ static bool read_value(struct walk *w, struct place place)
     bool is_field = place.on_path && place.rest.null;
     struct view text;
     if (is_field && field->accepts == NULL) w->found = true;
-    if (take_token(w, '"')) {
+    bool is_string = take_token(w, '"');
+    if (is_string) {
         if (!read_string(w, is_field, &text)) return false;
     } else if (take(w, '{') || take(w, '[')) {
         w->unknown = ++w->depth > DEPTH_MAX;
@@ -199,7 +200,7 @@ static bool read_value(struct walk *w, struct place place)
         if (!skip_scalar(w)) return false;
         text = view_of(first, (uint32_t)(w->at - first));
     }
-    if (is_field && !w->found) w->found = field->accepts(field->context, text);
+    if (is_field && !w->found) w->found = field->accepts(field->context, text, is_string);
     return true;
 }
 

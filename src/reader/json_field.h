@@ -11,7 +11,7 @@ struct json_field {
      * element of an array counts. */
     struct view path;
     /* Gets a string's contents, or the spelling of another scalar. NULL: any value will do. */
-    bool (*accepts)(const void *context, struct view value);
+    bool (*accepts)(const void *context, struct view value, bool is_string);
     const void *context;
 };
 

@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/hex.h"
+#include "text/json_tree/json_number.h"
 
 #define ESCAPE_BYTES 6
 #define PROBES       4u
@@ -56,12 +57,15 @@ struct needle needle_of(struct view text, bool ignores_case, const char *exclude
     return needle;
 }
 
-struct needle needle_of_member(struct view name, struct view value)
+struct needle needle_of_member(struct view name,
+                               struct view value,
+                               const struct json_number *number)
 {
     struct needle needle = needle_of(name, false, "");
     if (needle.text.size < name.size || needle_of(value, false, "").text.size < value.size)
         needle.text = VIEW_EMPTY;
     needle.value = value;
+    needle.number = number;
     add_bytes(&needle, value);
     return needle;
 }
@@ -73,15 +77,28 @@ static const uint8_t *skip_space(const uint8_t *at, const uint8_t *end)
     return at;
 }
 
-/* `at` follows the name. */
-static bool has_value(struct view value, const uint8_t *at, const uint8_t *end)
+static bool has_number(const struct json_number *wanted, const uint8_t *at, const uint8_t *end)
 {
+    struct json_number found;
+    const uint8_t *last = at;
+    while (last < end && ((*last >= '0' && *last <= '9') || *last == '.' || *last == '-' ||
+                          *last == '+' || (*last | CASE_BIT) == 'e'))
+        last++;
+    return json_number_parse((const char *)at, (size_t)(last - at), &found) &&
+           json_number_compare(&found, wanted) == 0;
+}
+
+/* `at` follows the name. */
+static bool has_value(const struct needle *needle, const uint8_t *at, const uint8_t *end)
+{
+    struct view value = needle->value;
     if (at == end || *at != '"') return false;
     at = skip_space(at + 1, end);
     if (at == end || *at != ':') return false;
     at = skip_space(at + 1, end);
     if (at < end && *at == '[') return true;
     at += at < end && *at == '"';
+    if (needle->number != NULL) return has_number(needle->number, at, end);
     if ((size_t)(end - at) <= value.size) return false;
     uint8_t next = at[value.size];
     return (next == '"' || next == ',' || next == '}' || next <= ' ') &&
@@ -99,7 +116,7 @@ static bool is_at(const struct needle *needle, const uint8_t *at, const uint8_t 
         uint8_t byte = needle->text.data[i];
         if (at[i] != byte && (at[i] ^ byte) != case_bit(needle, byte)) return false;
     }
-    return needle->value.null || has_value(needle->value, at + needle->text.size, end);
+    return needle->value.null || has_value(needle, at + needle->text.size, end);
 }
 
 static lanes load(const uint8_t *at)

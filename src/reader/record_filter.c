@@ -8,6 +8,7 @@
 #include "reader/needle.h"
 #include "regex/regex.h"
 #include "serde/internal_topics.h"
+#include "text/json_tree/json_number.h"
 
 #define SHORT_VALUE_BYTES 5
 
@@ -18,6 +19,8 @@ struct condition {
     struct view name;    /* Of a header; or a field's path, with only dots between its steps. */
     struct view value;   /* Null: any. */
     struct regex *regex; /* Replaces the comparison of bytes with `value`, unless it is NULL. */
+    bool is_number;      /* A field's `value` is `number`, and has no quotes. */
+    struct json_number number;
     struct needle needle;
 };
 
@@ -106,9 +109,13 @@ static enum record_filter_result test_text(struct record_filter *filter,
     return result_of(is_quoted(text) && compare(condition, view_of(text.data + 1, text.size - 2)));
 }
 
-static bool accepts(const void *condition, struct view value)
+static bool accepts(const void *context, struct view value, bool is_string)
 {
-    return compare(condition, value);
+    const struct condition *condition = context;
+    struct json_number number;
+    if (!condition->is_number || is_string) return compare(condition, value);
+    return json_number_parse((const char *)value.data, value.size, &number) &&
+           json_number_compare(&number, &condition->number) == 0;
 }
 
 static enum record_filter_result test_json(struct record_filter *filter,
@@ -301,19 +308,24 @@ static void split(struct arena *arena, struct view text, bool is_regex, struct c
     out->name = read_path(arena, trim(out->name));
     if (begins_with(out->value, VIEW("="))) out->value = after(out->value, 1);
     out->value = trim(out->value);
+    out->is_number =
+        !is_regex && out->value.size > 0 &&
+        json_number_parse((const char *)out->value.data, out->value.size, &out->number);
     if (!is_regex && is_quoted(out->value))
         out->value = json_field_unescape(arena, view_of(out->value.data + 1, out->value.size - 2));
 }
 
-/* A short value, such as 7, is somewhere in most records, but seldom behind the field's name. */
+/* A short value, such as 7, is somewhere in most records, but seldom behind the field's name. The
+ * spellings of a number, such as 100 and 1.0E2, may have no text in common. */
 static struct needle choose_needle(const struct condition *condition,
                                    const struct record_filter_condition *given)
 {
     struct needle needle = {0};
     if (condition->kind == FILTER_FIELD && condition->regex == NULL && !condition->value.null &&
-        condition->value.size <= SHORT_VALUE_BYTES)
-        needle = needle_of_member(json_field_last_name(condition->name), condition->value);
-    if (needle.text.size == 0 && !given->is_regex)
+        (condition->is_number || condition->value.size <= SHORT_VALUE_BYTES))
+        needle = needle_of_member(json_field_last_name(condition->name), condition->value,
+                                  condition->is_number ? &condition->number : NULL);
+    if (needle.text.size == 0 && !given->is_regex && !condition->is_number)
         needle = needle_of(condition->value, given->ignores_case, "");
     return needle.text.size > 0 ? needle : needle_of(condition->name, false, ".0123456789");
 }

@@ -1,6 +1,7 @@
 """What a search must find: a plain filter over all records, written from the manual and without shortcuts."""
 import json
 import re
+from decimal import Decimal
 from typing import NamedTuple
 
 MISMATCH, UNDECIDED, MATCH = range(3)
@@ -32,6 +33,10 @@ class Condition(NamedTuple):
 
 class Members(list):
     """A JSON object, with its repeated names."""
+
+
+class Number(str):
+    """The spelling of a JSON number."""
 
 
 def unescape(text):
@@ -72,7 +77,7 @@ def values_at(node, steps):
 
 def scalars(node):
     if not isinstance(node, list):
-        yield (node if isinstance(node, str) else json.dumps(node)).encode()
+        yield node if isinstance(node, str) else json.dumps(node)
     elif not isinstance(node, Members):
         for element in node:
             yield from scalars(element)
@@ -81,14 +86,16 @@ def scalars(node):
 def has_field(condition, text):
     path, sign, wanted = condition.text.partition("=")
     path, wanted = path.strip().replace("[*]", ""), wanted.removeprefix("=").strip().encode()
+    is_number = not condition.is_regex and re.fullmatch(rb"[-+]?\d+(\.\d*)?([eE][-+]?\d+)?", wanted)
     if is_quoted(wanted) and not condition.is_regex:
         wanted = unescape(wanted[1:-1])
     try:
-        root = json.loads(text.decode(), strict=False, object_pairs_hook=Members, parse_int=str, parse_float=str)
+        root = json.loads(text.decode(), strict=False, object_pairs_hook=Members, parse_int=Number, parse_float=Number)
     except ValueError:
         return False
     found = list(values_at(root, re.findall(r"[^.\[\]]+", path.removeprefix("$"))))
-    return any(compare(condition, wanted, scalar) for node in found for scalar in scalars(node)) if sign else bool(found)
+    return any(Decimal(scalar) == Decimal(wanted.decode()) if is_number and isinstance(scalar, Number) else compare(condition, wanted, scalar.encode())
+               for node in found for scalar in scalars(node)) if sign else bool(found)
 
 
 def judge_part(condition, part, decodes, may_fail=True):

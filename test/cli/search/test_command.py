@@ -4,6 +4,7 @@ import os
 import pty
 import re
 import signal
+import struct
 import subprocess
 
 import batches
@@ -74,6 +75,19 @@ def test_a_filter_without_its_equals_sign_gets_a_hint(node):
         assert done.stdout == "" and done.stderr.endswith(f"give {hint}\n") and "topic create" not in done.stderr, done
     assert "hint" not in consume(node, topic, "--header", "src=a:b").stderr
     assert 'did you mean "signs"' in consume(node, "sings", "--field", "customer.id", status=1).stderr
+
+
+def test_a_number_matches_in_any_spelling(node, tmp_path):
+    spellings = "100", "100.0", "1.00E+2", "[7, 1000e-1]", '"100"', '"100.0"', "1000", "-100", "100.5", "1.2345678E7", "9007199254740993", "-0.0", '"\\u003100"'
+    topic = topic_with(node, "spelled-numbers", *(b'{"f": %s}' % text.encode() for text in spellings))
+    for field, wanted in (("f=100", "0 1 2 3 4 12"), ("f=100.0", "0 1 2 3 5"), ('f="100"', "0 4 12"), ("f[1]=100", "3"), ("f=12345678", "9"), ("f=0", "11"),
+                          ("f=9007199254740992", ""), ("f=9007199254740993.0", "10")):
+        for options in (), ("--ignore-case",):
+            assert consume(node, topic, "--field", field, *options, "--print", "%o ").stdout.split() == wanted.split(), field
+    schema = tmp_path / "price.avsc"
+    schema.write_text('{"type": "record", "name": "Price", "fields": [{"name": "f", "type": "double"}]}')
+    topic = topic_with(node, "prices", struct.pack("<d", 1000), struct.pack("<d", 100))
+    assert consume(node, topic, "--value-schema", schema, "--field", "f=100").stdout == '{"f":100.0}\n'
 
 
 def timed_topic(node, name, *times):
