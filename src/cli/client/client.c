@@ -12,6 +12,7 @@
 #include "cli/client/client_tuning.h"
 #include "cli/load.h"
 #include "client/dial_peers.h"
+#include "core/config.h"
 #include "gen/errors.h"
 #include "gen/init_producer_id_request.h"
 #include "sys/clock.h"
@@ -334,20 +335,35 @@ static bool is_cooperative(const struct client *client, const rd_kafka_conf_t *c
                   "cooperative-sticky") != NULL;
 }
 
-/* The library would do the same by itself, but then close without a LeaveGroup request. */
-static void on_cooperative_rebalance(rd_kafka_t *handle,
-                                     rd_kafka_resp_err_t event,
-                                     rd_kafka_topic_partition_list_t *partitions,
-                                     void *opaque)
+bool client_starts_at_end(const struct client *client, const rd_kafka_conf_t *conf)
+{
+    char text[CLIENT_SETTING_BYTES];
+    return config_list_has(
+        VIEW("largest,latest,end"),
+        view_of_string(client_conf_setting(client, conf, "auto.offset.reset", text)));
+}
+
+/* Without this callback, a cooperative member would close without a LeaveGroup request. */
+static void on_rebalance(rd_kafka_t *handle,
+                         rd_kafka_resp_err_t event,
+                         rd_kafka_topic_partition_list_t *partitions,
+                         void *opaque)
 {
     struct client *client = opaque;
-    rd_kafka_error_t *error = event == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS
-                                  ? client->rd.incremental_assign(handle, partitions)
-                                  : client->rd.incremental_unassign(handle, partitions);
-    if (error == NULL) return;
-    cli_warn(client->cli, "could not apply the group's assignment: %s",
-             client->rd.err2str(client->rd.error_code(error)));
-    client->rd.error_destroy(error);
+    bool assigns = event == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
+    rd_kafka_resp_err_t code;
+    if (assigns && client->on_assignment != NULL) client->on_assignment(client, partitions);
+    if (is_cooperative(client, client->rd.conf(handle))) {
+        rd_kafka_error_t *error = assigns ? client->rd.incremental_assign(handle, partitions)
+                                          : client->rd.incremental_unassign(handle, partitions);
+        code = client->rd.error_code(error);
+        if (error != NULL) client->rd.error_destroy(error);
+    } else {
+        code = client->rd.assign(handle, assigns ? partitions : NULL);
+    }
+    if (code != RD_KAFKA_RESP_ERR_NO_ERROR)
+        cli_warn(client->cli, "could not apply the group's assignment: %s",
+                 client->rd.err2str(code));
 }
 
 void client_leave_group(struct client *client)
@@ -383,8 +399,9 @@ enum cli_exit client_open(struct cli *cli,
     out->rd.conf_set_log_cb(conf, on_log);
     out->rd.conf_set_error_cb(conf, on_error);
     out->rd.conf_set_connect_cb(conf, on_connect);
-    if (type == RD_KAFKA_CONSUMER && is_cooperative(out, conf))
-        out->rd.conf_set_rebalance_cb(conf, on_cooperative_rebalance);
+    if (!client_starts_at_end(out, conf)) out->on_assignment = NULL;
+    if (type == RD_KAFKA_CONSUMER && (out->on_assignment != NULL || is_cooperative(out, conf)))
+        out->rd.conf_set_rebalance_cb(conf, on_rebalance);
     if (out->on_delivery != NULL) {
         out->rd.conf_set_dr_msg_cb(conf, out->on_delivery);
         (void)out->rd.conf_interceptor_add_on_new(conf, "dohle", lift_in_flight_limit, out);

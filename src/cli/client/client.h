@@ -38,6 +38,7 @@
     X(topic_partition_list_new)                                                                    \
     X(topic_partition_list_destroy)                                                                \
     X(topic_partition_list_add)                                                                    \
+    X(topic_partition_list_find)                                                                   \
     X(topic_new)                                                                                   \
     X(topic_destroy)                                                                               \
     X(topic_name)                                                                                  \
@@ -46,6 +47,7 @@
     X(queue_poll)                                                                                  \
     X(unsubscribe)                                                                                 \
     X(subscribe)                                                                                   \
+    X(assign)                                                                                      \
     X(incremental_assign)                                                                          \
     X(incremental_unassign)                                                                        \
     X(assignment)                                                                                  \
@@ -110,6 +112,8 @@ struct client {
     bool only_settings;   /* Likewise: the library checks the settings, but connects to no broker. */
     /* Set before client_open by who wants to hear of each record; its opaque is the client. */
     void (*on_delivery)(rd_kafka_t *handle, const rd_kafka_message_t *message, void *opaque);
+    /* Likewise, for a group. If client_starts_at_end(), it may set where assigned partitions begin. */
+    void (*on_assignment)(struct client *client, rd_kafka_topic_partition_list_t *partitions);
     char reason[900]; /* The last connection error. */
 
     struct arena arena; /* For the command's own use. */
@@ -128,6 +132,9 @@ MUST_USE enum cli_exit client_open(struct cli *cli,
 /* Flushes the output, and lets the process exit with `code` if the library then blocks, as it does
  * while it stops reading from a broker that is paused or gone. Returns the command's exit code. */
 MUST_USE int client_limit_shutdown(struct client *client, int code);
+
+/* Whether auto.offset.reset is "latest". */
+bool client_starts_at_end(const struct client *client, const rd_kafka_conf_t *conf);
 
 /* Closes a consumer that has a group.id, and leaves its group. */
 void client_leave_group(struct client *client);

@@ -309,6 +309,7 @@ static enum cli_exit open_consumer(struct consume *consume,
     add_setting(&at, "auto.offset.reset", group != NULL && cli_has(cli, "from") ? reset : NULL);
     consume->client.defaults = group != NULL ? grouped : alone;
     consume->client.only_settings = group == NULL;
+    if (group != NULL) consume->client.on_assignment = consume_positions_assign;
     return client_open(cli, RD_KAFKA_CONSUMER, settings, &consume->client);
 }
 

@@ -178,6 +178,10 @@ void consume_positions_begin(struct consume *consume);
 void consume_positions_take_end(struct consume *consume, const rd_kafka_message_t *end);
 MUST_USE rd_kafka_resp_err_t consume_positions_store(struct consume *consume);
 
+/* The client's `on_assignment`. All records of a partition that was added since the start are new,
+ * so it is read from its beginning, unless the group has an offset. */
+void consume_positions_assign(struct client *client, rd_kafka_topic_partition_list_t *assigned);
+
 /* Sets the headers of `out` to those of a group's message, until the next call (consume_headers.c).
  * Errors are printed. */
 MUST_USE bool consume_headers_load(struct consume *consume,

@@ -164,10 +164,12 @@ static void idle(struct consume *consume)
     consume_idle(consume, failed ? problem : "");
 }
 
-/* A partition that has not reached its end may have had neither a record nor a commit. */
+/* A partition that is new, or has not reached its end, may have had neither a record nor a commit.
+ */
 static bool may_lack_positions(struct consume *consume)
 {
-    return consume->commits_positions && count_unfinished(consume, KAFKA_NONE) > 0;
+    return consume->commits_positions && (consume->starts.count > consume->rows.count ||
+                                          count_unfinished(consume, KAFKA_NONE) > 0);
 }
 
 static enum cli_exit read_assigned(struct consume *consume)

@@ -5,23 +5,15 @@
  * the end of a partition. Until then, an offset from before the subscription stands in for it: that
  * is never later than the position, so it skips nothing. */
 #include "cli/records/consume.h"
-#include "core/config.h"
 
 #define LOOKUP_MS 2000 /* An unavailable partition must not delay the others for long. */
-
-static bool starts_at_end(const struct consume *consume)
-{
-    char text[CLIENT_SETTING_BYTES];
-    return config_list_has(
-        VIEW("largest,latest,end"),
-        view_of_string(client_setting(&consume->client, "auto.offset.reset", text)));
-}
 
 void consume_positions_begin(struct consume *consume)
 {
     struct talk *talk = &consume->client.talk;
     struct offset_rows *starts = &consume->starts;
-    bool at_end = starts_at_end(consume);
+    bool at_end =
+        client_starts_at_end(&consume->client, consume->client.rd.conf(consume->client.handle));
     consume->commits_positions = !consume->never_commits && (consume->commits_positions || at_end);
     if (!consume->commits_positions) return;
     for (uint32_t i = 0; i < consume->rows.count; i++)
@@ -105,4 +97,45 @@ rd_kafka_resp_err_t consume_positions_store(struct consume *consume)
     client->rd.topic_partition_list_destroy(unread);
     client->rd.topic_partition_list_destroy(assigned);
     return error;
+}
+
+/* So that the partition's start is committed, even if the command ends before its first record. */
+static void add_start(struct consume *consume, const rd_kafka_topic_partition_t *added)
+{
+    const struct offset_row *first =
+        offsets_row_of(&consume->rows, view_of_string(added->topic), 0);
+    if (!consume->commits_positions || first == NULL) return;
+    struct offset_row *row =
+        start_of(consume, added)
+            ?: offsets_add(&consume->client.talk, &consume->starts, first->topic, added->partition);
+    if (row == NULL) return;
+    row->target = 0;
+    offsets_sort(&consume->starts);
+}
+
+void consume_positions_assign(struct client *client, rd_kafka_topic_partition_list_t *assigned)
+{
+    struct consume *consume = container_of(client, struct consume, client);
+    rd_kafka_topic_partition_list_t *added = client->rd.topic_partition_list_new(0);
+    for (int i = 0; i < assigned->cnt; i++) {
+        const rd_kafka_topic_partition_t *each = &assigned->elems[i];
+        if (offsets_row_of(&consume->rows, view_of_string(each->topic), each->partition) == NULL)
+            client->rd.topic_partition_list_add(added, each->topic, each->partition);
+    }
+    rd_kafka_resp_err_t error =
+        added->cnt == 0 ? RD_KAFKA_RESP_ERR_NO_ERROR
+                        : client->rd.committed(client->handle, added, client->talk.timeout_ms);
+    if (error != RD_KAFKA_RESP_ERR_NO_ERROR)
+        cli_warn(
+            client->cli,
+            "could not fetch the group's offsets, so new partitions are read from their beginning: %s",
+            client->rd.err2str(error));
+    for (int i = 0; i < added->cnt; i++) {
+        const rd_kafka_topic_partition_t *each = &added->elems[i];
+        if (each->offset >= 0) continue;
+        client->rd.topic_partition_list_find(assigned, each->topic, each->partition)->offset =
+            RD_KAFKA_OFFSET_BEGINNING;
+        add_start(consume, each);
+    }
+    client->rd.topic_partition_list_destroy(added);
 }
