@@ -180,7 +180,7 @@ static int describe(struct talk *talk,
     return -1;
 }
 
-bool group_load(struct talk *talk, const char *group, struct group_description *out)
+int group_find(struct talk *talk, const char *group, struct group_description *out)
 {
     struct view id = view_of_string(group);
     int found = 0;
@@ -190,7 +190,12 @@ bool group_load(struct talk *talk, const char *group, struct group_description *
     if (found < 0) out->count = 0;
     out->id = id;
     out->coordinator = talk_route(talk, TALK_GROUP(id));
-    return found > 0;
+    return found;
+}
+
+bool group_load(struct talk *talk, const char *group, struct group_description *out)
+{
+    return group_find(talk, group, out) > 0;
 }
 
 static int compare_id(const void *id, const void *group)

@@ -30,6 +30,8 @@ struct group_description {
 
 /* Fills `out` except for `offsets` and `owners`. */
 MUST_USE bool group_load(struct talk *talk, const char *group, struct group_description *out);
+/* The same. 1: it is filled, 0: the group does not exist, -1: another error. Both are reported. */
+MUST_USE int group_find(struct talk *talk, const char *group, struct group_description *out);
 
 /* The same for groups of one coordinator, sorted by id, whose `id`, `type` and `coordinator` are
  * set. It sends one request for each type, reports nothing, and sets each group's error code. */

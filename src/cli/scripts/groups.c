@@ -1,6 +1,7 @@
 /* groups.c - kafka-consumer-groups: its options, --list, and the actions that change groups.
  *
- * As in Kafka, an error of a group is printed and does not change the exit code. */
+ * Kafka's script exits with 0 after an error of a group. This one does so only if the group to
+ * describe or delete does not exist, because setup scripts rely on that. */
 #include "cli/scripts/groups.h"
 
 #include <fnmatch.h>
@@ -15,12 +16,14 @@ struct selected_group {
     struct view type, state; /* Empty if the group was not listed. */
     struct group_offsets offsets;
     struct offset_rows rows;
+    bool failed; /* Its offsets were not reset. */
 };
 
 struct selection {
     struct selected_group *items;
     size_t count;
     int name_width;
+    bool incomplete; /* A broker has not listed its groups. */
 };
 
 static bool is_among(const char *list, struct view name)
@@ -47,7 +50,7 @@ static struct selection select_groups(struct script *script)
     struct selection out = {.name_width = GROUPS_COLUMN_WIDTH};
     struct group_list all = {0};
     const char *name;
-    if (!script_has(script, "group")) (void)group_list(&script->talk, &all);
+    out.incomplete = !script_has(script, "group") && !group_list(&script->talk, &all);
     SCRIPT_LIST(script, out.items, all.count + (size_t)script->given_count);
     for (int at = 0; (name = script_next(script, "group", &at)) != NULL;)
         if (!is_selected(out, name)) out.items[out.count++].name = name;
@@ -97,10 +100,10 @@ static void list(struct script *script, struct selection groups)
                    script_shown(script, group->state));
 }
 
-static void delete_groups(struct script *script, struct selection groups)
+static bool delete_groups(struct script *script, struct selection groups)
 {
     const char *deleted = "";
-    bool failed = false;
+    bool failed = false, all_gone = true;
     for (const struct selected_group *group = groups.items; group < groups.items + groups.count;
          group++) {
         int16_t error;
@@ -115,12 +118,14 @@ static void delete_groups(struct script *script, struct selection groups)
                    failed ? "" : "\nError: Deletion of some consumer groups failed:\n",
                    shown(script, group), kafka_error_name(error), talk_error_text(error));
         failed = true;
+        all_gone = all_gone && error == KAFKA_GROUP_ID_NOT_FOUND;
     }
     if (!failed)
         out_format(script->out, "Deletion of requested consumer groups (%s) was successful.\n",
                    deleted);
     else if (*deleted != '\0')
         out_format(script->out, "\nThese consumer groups were deleted successfully: %s\n", deleted);
+    return all_gone;
 }
 
 /* ---- offsets --------------------------------------------------------------------------------- */
@@ -189,7 +194,8 @@ static int plan_reset(struct script *script,
                       struct group_reset reset)
 {
     struct talk *talk = &script->talk;
-    if (!is_inactive(talk, selected->name)) return CLI_OK;
+    selected->failed = !is_inactive(talk, selected->name);
+    if (selected->failed) return CLI_OK;
     if (!open_offsets(talk, selected->name, &selected->offsets)) return CLI_FAILED;
     int code = select_partitions(script, &selected->offsets, &selected->rows);
     if (code != CLI_OK || selected->rows.count == 0) return code;
@@ -216,8 +222,10 @@ static int reset_groups(struct script *script, struct selection groups)
     for (struct selected_group *group = groups.items; group < groups.items + groups.count; group++)
         if (script_has(script, "execute") && group->rows.count > 0 &&
             (!group_offsets_commit(&script->talk, &group->offsets, &group->rows) ||
-             !offsets_report(&script->talk, &group->rows)))
+             !offsets_report(&script->talk, &group->rows))) {
             group->rows.count = 0;
+            group->failed = true;
+        }
     return CLI_OK;
 }
 
@@ -226,9 +234,11 @@ static int reset_offsets(struct script *script, struct selection groups)
     bool export = script_has(script, "export"),
          single = script_has(script, "group") && groups.count == 1;
     int width = GROUPS_COLUMN_WIDTH, code = reset_groups(script, groups);
-    if (code != CLI_OK) return code == CLI_USAGE ? CLI_USAGE : CLI_OK;
-    for (size_t i = 0; i < groups.count; i++)
+    if (code != CLI_OK) return code;
+    for (size_t i = 0; i < groups.count; i++) {
         width = topic_width(width, &groups.items[i].rows);
+        if (groups.items[i].failed) code = CLI_FAILED;
+    }
     if (!export && groups.count > 0)
         out_format(script->out, "\n%-*s %-*s %-10s %s", groups.name_width, "GROUP", width, "TOPIC",
                    "PARTITION", "NEW-OFFSET");
@@ -247,18 +257,19 @@ static int reset_offsets(struct script *script, struct selection groups)
                            (long long)row->target);
         }
     out_char(script->out, '\n');
-    return CLI_OK;
+    return code;
 }
 
-static void delete_offsets(struct script *script, const char *name)
+static bool delete_offsets(struct script *script, const char *name)
 {
     struct talk *talk = &script->talk;
     struct group_offsets group;
     struct offset_rows rows = {0};
     if (!open_offsets(talk, name, &group) || group_reset_select(talk, &group, &rows) != CLI_OK ||
         !group_offsets_delete(talk, &group, &rows))
-        return;
-    if (offsets_report(talk, &rows))
+        return false;
+    bool deleted = offsets_report(talk, &rows);
+    if (deleted)
         out_format(script->out, "Request succeeded for deleting offsets from group %s.\n", name);
     int width = topic_width(GROUPS_COLUMN_WIDTH, &rows);
     out_format(script->out, "\n%-*s %-10s %-15s", width, "TOPIC", "PARTITION", "STATUS");
@@ -271,6 +282,7 @@ static void delete_offsets(struct script *script, const char *name)
                        : script_format(script, "Error: %s", talk_error_text(error)));
     }
     out_char(script->out, '\n');
+    return deleted;
 }
 
 /* ---- the script ------------------------------------------------------------------------------ */
@@ -278,14 +290,16 @@ static void delete_offsets(struct script *script, const char *name)
 static int act(struct script *script)
 {
     struct selection groups = select_groups(script);
-    if (script_does(script, "reset-offsets")) return reset_offsets(script, groups);
+    bool done = !groups.incomplete;
+    if (script_does(script, "reset-offsets")) done &= reset_offsets(script, groups) == CLI_OK;
     if (script_does(script, "list")) list(script, groups);
-    if (script_does(script, "delete")) delete_groups(script, groups);
+    if (script_does(script, "delete")) done &= delete_groups(script, groups);
     for (size_t i = 0; i < groups.count; i++) {
-        if (script_does(script, "describe")) groups_describe(script, groups.items[i].name);
-        if (script_does(script, "delete-offsets")) delete_offsets(script, groups.items[i].name);
+        if (script_does(script, "describe")) done &= groups_describe(script, groups.items[i].name);
+        if (script_does(script, "delete-offsets"))
+            done &= delete_offsets(script, groups.items[i].name);
     }
-    return CLI_OK;
+    return done ? CLI_OK : CLI_FAILED;
 }
 
 static bool check_filter(struct script *script, const char *option, const char *valid)

@@ -181,11 +181,12 @@ static void put_state(struct script *script,
     put_grid(&grid);
 }
 
-void groups_describe(struct script *script, const char *name)
+bool groups_describe(struct script *script, const char *name)
 {
     struct group_description group;
     const char *shown = script_shown(script, view_of_string(name));
-    if (!group_load(&script->talk, name, &group)) return;
+    int found = group_find(&script->talk, name, &group);
+    if (found <= 0) return found == 0;
     if (view_is(group.state, "Empty"))
         (void)fprintf(script->cli->errors, "\nConsumer group '%s' has no active members.\n", shown);
     else if (!view_is(group.state, "Stable"))
@@ -195,8 +196,10 @@ void groups_describe(struct script *script, const char *name)
         put_members(script, shown, &group);
     } else if (script_has(script, "state")) {
         put_state(script, shown, &group);
-    } else if (group_load_offsets(&script->talk, name, &group)) {
+    } else {
+        if (!group_load_offsets(&script->talk, name, &group)) return false;
         put_offsets(script, shown, &group);
-        (void)offsets_report(&script->talk, &group.offsets);
+        return offsets_report(&script->talk, &group.offsets);
     }
+    return true;
 }

@@ -25,6 +25,7 @@ KAFKA_NAME, DOHLE_NAME = "side1", "side2"
 NOTICES = re.compile(r"^(WARNING: Due to limitations in metric names|(Warning:|Option) --\S+ is deprecated).*\n", re.M)
 RULES = {
     "code": lambda text: "",
+    "fails": lambda text: text,  # Kafka's tool prints an error but exits with 0. The script exits with 1.
     "ids": lambda text: re.sub(r"[\w-]{22}\b|[\w-]{21}-", "ID", text),
     "numbers": lambda text: re.sub(r"\d+ *", "0", text),
     # Kafka prints lines and lists in the order of its hash tables.
@@ -128,7 +129,7 @@ def differences(kind, folder, pause_seconds=0):
         with active_group(node.address):
             for line, words, data, rules in rows():
                 code, text = tools.run(CLASSES[words[0]], *arguments(words, KAFKA_NAME, node.address, replacements), data=data, seconds=120)
-                expected = code, normalized(NOTICES.sub("", text), words, KAFKA_NAME, rules)
+                expected = code + ("fails" in rules), normalized(NOTICES.sub("", text), words, KAFKA_NAME, rules)
                 done = subprocess.run([DOHLE, f"kafka-{words[0]}", *arguments(words, DOHLE_NAME, node.address, replacements)],
                                       input=data, capture_output=True, timeout=120, check=False)
                 actual = done.returncode, normalized(done.stdout.decode(), words, DOHLE_NAME, rules)

@@ -142,13 +142,14 @@ class User(RuleBasedStateMachine):
         self.counts[script] += 1
         self.counts["slips"] += has_slip
         assert done.returncode in (0, 1)
-        if has_slip and done.returncode == 1 and state_of(self.subject) == self.state:
+        has_group_error = script == "consumer-groups" and "Error" in done.stdout  # Kafka's tool must print one too.
+        if has_slip and done.returncode == 1 and not has_group_error and state_of(self.subject) == self.state:
             self.counts["refused slips"] += 1
             return
         code, text = self.run_kafka(script, words, data)
         until(lambda: not is_slow() or self.run_kafka(script, words, data) is None, "Kafka's consumer")
         self.compare_servers()
-        # kafka-consumer-groups prints most errors, and exits with 0.
+        # Kafka's kafka-consumer-groups prints most errors, and exits with 0.
         failed = code != 0 or "Error" in text
         assert (done.returncode != 0 or "Error" in done.stdout) == failed, "only one side failed"
         if not failed:

@@ -380,7 +380,7 @@ def test_a_line_that_kafka_refuses_changes_nothing(precious, tmp_path, line):
     name, *words = shlex.split(line.replace("FILES", str(tmp_path)))
     done = run_dohle(f"kafka-{name}", "--bootstrap-server", precious.address, *words, input=REFUSED_INPUT)
     assert state_of(precious) == before
-    assert done.stderr and (done.returncode == 1 or "Error" in done.stdout), done
+    assert done.stderr and done.returncode == 1, done
 
 
 def test_an_empty_address_does_not_select_the_default_cluster(precious):
@@ -396,9 +396,25 @@ def test_offsets_of_several_groups_come_back_from_their_export(script, tmp_path)
     (tmp_path / "saved.csv").write_text(script(f"{reset} --all-topics --to-current --export --dry-run").stdout)
     script(f"{reset} --all-topics --to-offset -1 --execute")
     assert committed(script, "saved-1") == committed(script, "saved-2") == {0: 0}
-    assert "Error: " in script(f"{reset} --from-file {tmp_path}/missing.csv --execute").stdout
+    assert "Error: " in script(f"{reset} --from-file {tmp_path}/missing.csv --execute", status=1).stdout
     script(f"{reset} --from-file {tmp_path}/saved.csv --execute")
     assert committed(script, "saved-1") == committed(script, "saved-2") == {0: 1}
+
+
+def test_an_error_of_a_group_fails_the_script(script, node):
+    script("console-producer --topic busy", "one\n")
+    with subprocess.Popen([DOHLE, "consume", "busy", "--follow", "--group", "busy", "-b", node.address], stdout=subprocess.DEVNULL) as member:
+        try:
+            until(lambda: committed(script, "busy") == {0: 1})
+            for action in ("--reset-offsets --group resting --topic busy --to-earliest --execute", "--reset-offsets --topic busy --to-earliest --dry-run",
+                           "--delete-offsets --topic busy", "--delete"):
+                assert "Error: " in script(f"consumer-groups --group busy {action}", status=1).stdout
+            assert (committed(script, "busy"), committed(script, "resting")) == ({0: 1}, {0: 0})
+        finally:
+            member.terminate()
+    script("consumer-groups --group resting --reset-offsets --topic absent --to-earliest --execute", status=1)
+    for action in "--describe", "--delete":
+        assert "Error: " in script(f"consumer-groups --group absent {action}").stdout
 
 
 def test_kafka_opts_names_the_trust_store(tmp_path):
