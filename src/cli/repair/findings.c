@@ -54,7 +54,7 @@ static void put_finding(struct repair_run *run, const struct finding *finding)
                  JSON_TEXT("text", text), JSON_IF(named, JSON_TEXT("name", name)),
                  JSON_ARRAY("facts"));
     else
-        put_line(run, "", named ? line : text);
+        put_line(run, finding->kind == FINDING_NOTE ? "note: " : "", named ? line : text);
 }
 
 static void put_fact(struct repair_run *run, const char *text)

@@ -42,3 +42,5 @@ def test_repair_lists_offline_partitions_first_and_notes_last():
         assert [each["name"] for each in problems.findings("-b", cluster[1].address) if each.get("name") in order] == order
         text = run_dohle("repair", "-b", cluster[1].address).stdout
         assert sorted(order, key=lambda name: text.index(f"[{name}]")) == order
+        *headings, total = (line for line in text.splitlines() if line[:1].strip() and not line.startswith("note: "))
+        assert total == f"{len(headings)} problems; nothing was changed", text
