@@ -22,6 +22,15 @@ static bool write_prefix(const struct serde_choice *choice,
            protobuf_write_indexes(choice, bytes, error);
 }
 
+static bool check_rules(const struct serde_choice *choice, struct serde_error *error)
+{
+    return !choice->schema->has_transforms || choice->ignores_rules ||
+           serde_fail(error,
+                      "the schema has a rule that encrypts or transforms data, which only "
+                      "Confluent's serializers apply; to store clear text, use `dohle produce "
+                      "--ignore-schema-rules`");
+}
+
 bool serde_encode(const struct serde_choice *choice,
                   struct view json,
                   struct out *bytes,
@@ -30,6 +39,7 @@ bool serde_encode(const struct serde_choice *choice,
     const struct serde_schema *schema = choice->schema;
     struct arena arena;
     error->text[0] = '\0';
+    if (!check_rules(choice, error)) return false;
     arena_init(&arena, bytes->mem, 0);
     struct serde_job job = {.schema = schema,
                             .message = choice->message,
@@ -100,7 +110,7 @@ static bool is_acceptable(struct copy *c)
     struct serde_decoded decoded;
     if (c->frame.place == SERDE_UNFRAMED || !is_registered(target) || c->choice.message != NULL)
         return false;
-    struct serde_choice own = {.schema = target};
+    struct serde_choice own = {.schema = target, .ignores_rules = true}; /* It only validates. */
     struct serde_schema *older = NULL;
     if (!serde_id_matches(&c->frame.id, &target->id)) {
         if (!c->choice.any_version || !registry_has_version(c->serde, target, &c->frame.id))
@@ -165,6 +175,7 @@ static enum serde_copied convert(struct copy *c)
     bool same_format = original->format == NULL || strcmp(original->format, format->name) == 0;
     struct serde_error warning = {0};
     struct serde_decoded decoded;
+    if (!check_rules(&c->choice, c->error)) return SERDE_COPY_FAILED;
     if (format == &serde_protobuf && original->name != NULL &&
         !choose_message(c, same_format, &warning))
         return SERDE_COPY_FAILED;

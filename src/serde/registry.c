@@ -478,11 +478,15 @@ static bool get_references(struct download *d, const struct json_node *response,
     return true;
 }
 
-static bool has_rules(const struct json_node *response)
+/* By default, a rule has the kind TRANSFORM and the mode WRITEREAD. */
+static void read_rules(struct serde_schema *schema, const struct json_node *rules)
 {
-    const struct json_node *rules = json_tree_get(response, "ruleSet");
-    return json_tree_first(json_tree_get(rules, "domainRules"), JSON_TREE_ARRAY) != NULL ||
-           json_tree_first(json_tree_get(rules, "encodingRules"), JSON_TREE_ARRAY) != NULL;
+    JSON_TREE_ELEMENTS (rule, rules) {
+        schema->has_rules = true;
+        schema->has_transforms |= !json_tree_spells(json_tree_get(rule, "kind"), "CONDITION") &&
+                                  !json_tree_spells(json_tree_get(rule, "mode"), "READ") &&
+                                  !json_tree_is_true(json_tree_get(rule, "disabled"));
+    }
 }
 
 static bool read_schema(struct download *d, const struct json_node *response, const char *subject)
@@ -496,7 +500,8 @@ static bool read_schema(struct download *d, const struct json_node *response, co
     if (!serde_id_is_set(&schema->id)) schema->id.number = id.number;
     if (uuid_is_zero(schema->id.guid)) schema->id.guid = id.guid;
     schema->versions.next = MAX(json_tree_int(response, "version") - 1, 0);
-    schema->has_rules = has_rules(response);
+    read_rules(schema, json_tree_get(json_tree_get(response, "ruleSet"), "domainRules"));
+    read_rules(schema, json_tree_get(json_tree_get(response, "ruleSet"), "encodingRules"));
     schema->format = serde_format_named(type != NULL ? type : "AVRO");
     if (schema->format == NULL) return serde_fail(d->error, "unknown schema type %.40s", type);
     if (!serde_schema_keep(schema, view_of_string(subject), &kept_subject, d->error) ||

@@ -38,7 +38,8 @@ struct serde_schema {
     struct serde_schema_id id; /* Not set: from a file. */
     const char *subject;       /* By which it was chosen, or NULL. */
     struct registry_versions versions;
-    bool has_rules; /* Confluent's data contracts, such as the encryption of fields. */
+    bool has_rules;      /* Confluent's data contracts, such as the encryption of fields. */
+    bool has_transforms; /* One of them changes what a serializer writes. */
     struct arena arena;
     struct view text;                  /* NUL follows. */
     const char *path;                  /* Of a file, while it is parsed. Else NULL. */

@@ -101,6 +101,7 @@ struct serde_choice {
     enum serde_prefix prefix; /* For decoding with `schema`. */
     bool readable; /* Decode dates and decimals for people; Protobuf cannot be encoded from that. */
     enum serde_union_rule union_rule; /* For encoding. */
+    bool ignores_rules;               /* Encode, although the schema has a rule that transforms. */
     bool any_version;                 /* A copy may keep any version of the schema's subject. */
     /* For decoding, unless it is empty: names with dots between them. The JSON may then lack the
      * fields with which the path does not begin. */

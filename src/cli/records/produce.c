@@ -654,9 +654,11 @@ static int finish(struct produce *produce)
     return produce->failed == 0 ? CLI_OK : report_failure(produce);
 }
 
-static enum cli_exit read_union_rule(struct schemas *schemas, struct cli *cli)
+static enum cli_exit read_encoding_options(struct schemas *schemas, struct cli *cli)
 {
     const char *rule = cli_value(cli, "union-branch");
+    schemas->key.choice.ignores_rules = schemas->value.choice.ignores_rules =
+        cli_has(cli, "ignore-schema-rules");
     if (rule == NULL) return CLI_OK;
     if (schemas->serde == NULL)
         return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--union-branch needs a schema");
@@ -678,7 +680,7 @@ int produce_run(struct cli *cli, struct produce *produce)
     if (code == CLI_OK) code = open_topic(produce);
     if (code == CLI_OK)
         code = schemas_open(&produce->client.talk, produce->topic, &produce->schemas);
-    if (code == CLI_OK) code = read_union_rule(&produce->schemas, cli);
+    if (code == CLI_OK) code = read_encoding_options(&produce->schemas, cli);
     int result = (int)code;
     if (code == CLI_OK) {
         cli_stop_catch();
@@ -744,6 +746,9 @@ static const struct cli_option options[] = {
         "RULE",
         "exact|first",
         "The Avro union branch of a plain value: one that keeps its digits or its text (exact, the default), or the first that fits. Without this option, there is a warning where the two differ."),
+    CLI_FLAG("ignore-schema-rules",
+             0,
+             "Store clear text, although the schema has a rule that encrypts or transforms data."),
     CLIENT_CONFIG_OPTIONS,
     CLI_OPTION(
         "timeout",

@@ -143,6 +143,36 @@ class ExactValues:
             output, errors = self.dohle.run("consume", topic, *use, "--print", "%k %v")
         assert output == '"k" {"sum":{"cents":2}}' and "encryption" in errors, (output, errors)
 
+    def test_no_clear_text_is_written_with_a_schema_that_encrypts(self):
+        dohle, line = self.dohle, '{"card":"4111"}'
+        avro = {"schema": json.dumps(record("Payment", card="string"))}
+        encrypt = {"name": "pii", "kind": "TRANSFORM", "mode": "WRITEREAD", "type": "ENCRYPT", "tags": ["PII"], "disabled": False}
+        rule_sets = {
+            1: {"domainRules": [encrypt | {"kind": "CONDITION"}, encrypt]}, 2: {"encodingRules": [{"type": "ENCRYPT_PAYLOAD"}]},
+            3: {"domainRules": [encrypt | {"mode": "WRITE", "type": "CEL_FIELD"}]},
+            4: {"domainRules": [encrypt | {"kind": "CONDITION"}, encrypt | {"mode": "READ"}, encrypt | {"disabled": True}]}, 5: None}
+        schemas = {number: avro | {"ruleSet": rules} for number, rules in rule_sets.items()}
+        schemas[6] = {"schemaType": "JSON", "schema": "{}", "ruleSet": rule_sets[1]}
+        encrypted = {1: framed(1, b"\x08c2Vj"), 6: framed(6, b'{"card":"c2Vj"}')}
+        sources = {number: dohle.topic(value) for number, value in (encrypted | {5: framed(5, b"\x084111")}).items()}
+        topic = dohle.topic()
+        with Registry() as registry:
+            registry.RequestHandlerClass, use = Contexts, ("--schema-registry", registry.url)
+            registry.answers = {f"/schemas/ids/{number}?subject={name}-{part}": schema for number, schema in schemas.items()
+                                for name in (topic, *sources.values()) for part in ("key", "value")}
+            registry.answers[f"/subjects/{topic}-value/versions/latest"] = schemas[1] | {"id": 1}
+            lines = {number: dohle.run("consume", source, "--json", *use)[0] for number, source in sources.items()}
+            for options, data in [((), line), *((("--value-schema", number), line) for number in (2, 3, 6)), (("--format", "json"), lines[5]),
+                                  (("--format", "json"), lines[1].replace('{"card":"c2Vj"}', line)),
+                                  (("--format", "json", "--key-schema", 1), json.dumps({"key": line}))]:
+                assert "--ignore-schema-rules" in dohle.run("produce", topic, *use, *options, data=data, code=1)[1], options
+            assert dohle.stored(topic) == []
+            for number in encrypted:
+                dohle.run("produce", topic, *use, "--value-schema", number, "--format", "json", data=lines[number] + '{"key":"k","value":null}')
+            for options in ("--value-schema", 4), ("--ignore-schema-rules",):
+                assert "are not applied" in dohle.run("produce", topic, *use, *options, data=line)[1]
+        assert dohle.stored(topic) == [encrypted[1], None, encrypted[6], None, framed(4, b"\x084111"), framed(1, b"\x084111")]
+
     def test_protobuf_groups_that_a_registry_has_turned_into_messages(self):
         option = self.file("proto", 'syntax = "proto2"; message M { required G g = 1; optional M m = 2; extensions 9; '
                            "message G { repeated H h = 3; message H { optional int32 x = 4; } } } extend M { optional E e = 9; } message E {}")
