@@ -1,8 +1,7 @@
 /* decode.c - finds the schema of a key or value, and decodes with it. */
 #include "serde/record.h"
 
-/* A prefix with a greater id is more likely Avro data. Confluent Cloud's ids begin at 100001. */
-#define LIKELY_ID_MAX   1000000
+/* A prefix with a greater id is taken for data. Confluent Cloud's ids begin at 100001. */
 #define POSSIBLE_ID_MAX ((1 << 24) - 1)
 #define SUBJECT_BYTES   300
 
@@ -223,18 +222,18 @@ static bool decode_framed(struct decoding *d)
 static void decode_either_way(struct decoding *d)
 {
     struct serde_frame bare = {.payload = d->record->bytes};
-    int32_t id = d->frame.id.number;
     bool known = decode_framed(d), framed = d->out->format != NULL;
     if (known && framed && d->choice->schema->id.number != 0) return;
     serde_decode_frame(d->serde, d->choice, &bare, &d->other_json, &d->other);
     if (d->other.format == NULL) return;
-    bool prefixed = framed && id <= LIKELY_ID_MAX;
-    if (!prefixed) prefer_other(d);
-    if (framed)
-        serde_warn(&d->out->problem,
-                   "its first 5 bytes can be a schema id or data, and are read as %s; choose with "
-                   "--schema-id-prefix yes or no",
-                   prefixed ? "an id" : "data");
+    if (!framed) {
+        prefer_other(d);
+        return;
+    }
+    serde_begin(d->json, d->out);
+    d->out->id = d->frame.id;
+    serde_fail(&d->out->problem, "its first 5 bytes can be a schema id or data; choose with `dohle "
+                                 "consume --schema-id-prefix yes` or `no`");
 }
 
 static void decode_chosen(struct decoding *d)

@@ -93,9 +93,11 @@ class ExactValues:
 
     def test_avro_data_that_begins_like_a_schema_id(self):
         option, topic = self.file("avsc", record("R", a="int", b="int", text="string")), self.dohle.topic(b"\0\0\x2aDisk check went well.")
-        output, errors = self.dohle.run("consume", topic, *option)
-        assert output == '{"a":0,"b":0,"text":"Disk check went well."}\n' and "--schema-id-prefix" in errors
-        assert self.dohle.run("consume", topic, *option, "--schema-id-prefix", "no") == (output, "")
+        for ambiguous in topic, self.dohle.topic(b"\0\0\x0a\x01\x02\x03\x04\0"):
+            (got,) = self.dohle.records(ambiguous, *option)
+            assert "valueDecoded" not in got and "--schema-id-prefix" in got["valueError"], got
+            assert "--schema-id-prefix" in self.dohle.run("produce", topic, "--format", "json", *option, data=json.dumps(got), code=1)[1]
+        assert self.dohle.run("consume", topic, *option, "--schema-id-prefix", "no") == ('{"a":0,"b":0,"text":"Disk check went well."}\n', "")
         assert self.dohle.run("consume", topic, *option, "--schema-id-prefix", "yes") == ('{"a":-58,"b":-54,"text":"check went well."}\n', "")
 
     def test_a_record_of_another_version(self):
