@@ -17,21 +17,49 @@ static struct view local_name(const struct proto_node *type)
     return work_slice(type->full, file->name.size + (file->name.size > 0), type->full.size);
 }
 
-/* Scalar types with the same result can read each other. Null: it is a message. */
-static struct view encoding_of(const struct proto_type *type)
+enum encoding { VARINT, ZIGZAG, DELIMITED, FIXED32, FIXED64, FLOAT, DOUBLE };
+
+struct scalar {
+    const char *name;
+    enum encoding encoding;
+    uint8_t bits; /* Without the sign. A string has fewer than bytes, because it must be UTF-8. */
+    bool is_signed;
+};
+
+/* An enum is like int32. NULL: it is a message. */
+static const struct scalar *scalar_of(const struct proto_type *type)
 {
-    static const char *const groups[] = {"int32 int64 uint32 uint64 bool",
-                                         "sint32 sint64",
-                                         "string bytes",
-                                         "fixed32 sfixed32",
-                                         "fixed64 sfixed64",
-                                         "float",
-                                         "double"};
-    if (type->target != NULL)
-        return type->target->kind == PROTO_ENUM ? view_of_string(groups[0]) : VIEW_NULL;
-    for (size_t i = 0; i < ARRAY_SIZE(groups); i++)
-        if (work_is_among(type->name, groups[i])) return view_of_string(groups[i]);
-    return VIEW_NULL;
+    static const struct scalar scalars[] = {
+        {"int32",    VARINT,    31, true },
+        {"int64",    VARINT,    63, true },
+        {"uint32",   VARINT,    32, false},
+        {"uint64",   VARINT,    64, false},
+        {"bool",     VARINT,    1,  false},
+        {"sint32",   ZIGZAG,    31, true },
+        {"sint64",   ZIGZAG,    63, true },
+        {"string",   DELIMITED, 7,  false},
+        {"bytes",    DELIMITED, 8,  false},
+        {"fixed32",  FIXED32,   32, false},
+        {"sfixed32", FIXED32,   31, true },
+        {"fixed64",  FIXED64,   64, false},
+        {"sfixed64", FIXED64,   63, true },
+        {"float",    FLOAT,     31, true },
+        {"double",   DOUBLE,    63, true },
+    };
+    if (type->target != NULL) return type->target->kind == PROTO_ENUM ? scalars : NULL;
+    for (size_t i = 0; i < ARRAY_SIZE(scalars); i++)
+        if (view_is(type->name, scalars[i].name)) return &scalars[i];
+    return NULL;
+}
+
+/* For two scalars of one encoding. An enum of proto2 holds only the numbers that it lists. */
+static bool holds_all_values(const struct proto_type *reader, const struct proto_type *writer)
+{
+    const struct scalar *reads = scalar_of(reader), *writes = scalar_of(writer);
+    if (reader->target != NULL && writer->target == NULL &&
+        proto_file_of(reader->target)->syntax != PROTO_3)
+        return false;
+    return reads->bits >= writes->bits && (reads->is_signed || !writes->is_signed);
 }
 
 static bool refuse_type(struct comparison *c,
@@ -45,21 +73,34 @@ static bool refuse_type(struct comparison *c,
         c->reader, SHOW(reads), c->writer, SHOW(writes));
 }
 
+static bool compare_scalars(struct comparison *c,
+                            const struct proto_type *reader,
+                            const struct proto_type *writer)
+{
+    if (scalar_of(reader)->encoding != scalar_of(writer)->encoding)
+        return refuse_type(c, "FIELD_SCALAR_KIND_CHANGED", reader->name, writer->name);
+    return holds_all_values(reader, writer) ||
+           comparison_refuse(
+               c, "FIELD_SCALAR_KIND_CHANGED",
+               "the %s schema's %.*s cannot hold every value of the %s schema's %.*s; keep the type, or use a new field number",
+               c->reader, SHOW(reader->name), c->writer, SHOW(writer->name));
+}
+
 static bool compare_types(struct comparison *c,
                           const struct proto_type *reader,
                           const struct proto_type *writer)
 {
-    struct view reads = encoding_of(reader), writes = encoding_of(writer);
+    bool is_scalar = scalar_of(reader) != NULL;
     work_spend(c->work, 8);
-    if (reads.null != writes.null)
+    if (is_scalar != (scalar_of(writer) != NULL))
         return refuse_type(c, "FIELD_KIND_CHANGED", reader->name, writer->name);
-    if (!reads.null)
-        return view_equal(reads, writes) ||
-               refuse_type(c, "FIELD_SCALAR_KIND_CHANGED", reader->name, writer->name);
+    if (is_scalar) return compare_scalars(c, reader, writer);
     if (reader->target == NULL || writer->target == NULL) {
         /* A stored schema may name a type that it does not define. */
-        reads = work_slice(reader->name, work_after_last(reader->name, '.'), reader->name.size);
-        writes = work_slice(writer->name, work_after_last(writer->name, '.'), writer->name.size);
+        struct view reads =
+            work_slice(reader->name, work_after_last(reader->name, '.'), reader->name.size);
+        struct view writes =
+            work_slice(writer->name, work_after_last(writer->name, '.'), writer->name.size);
         return view_equal(reads, writes) ||
                refuse_type(c, "FIELD_NAMED_TYPE_CHANGED", reader->name, writer->name);
     }
@@ -93,12 +134,17 @@ static bool compare_field(struct comparison *c, const void *reader_field, const 
     if (!compare_types(c, reader_value, writer_value)) return false;
     if (map) return compare_types(c, reader_key, writer_key);
     if (reader->label == writer->label) return true;
-    bool numeric =
-        !encoding_of(reader_value).null && !view_is(encoding_of(reader_value), "string bytes");
+    const struct scalar *scalar = scalar_of(reader_value);
+    bool numeric = scalar != NULL && scalar->encoding != DELIMITED;
     if (numeric && reader->label != PROTO_UNLABELED && writer->label != PROTO_UNLABELED)
         return comparison_refuse(
             c, "FIELD_NUMERIC_LABEL_CHANGED",
             "the label of a numeric field has changed; keep it, or use a new field number");
+    if (writer->label == PROTO_REPEATED)
+        return comparison_refuse(
+            c, "FIELD_LABEL_CHANGED",
+            "only the %s schema's field is repeated, so values would be lost; keep its label, or use a new field number",
+            c->writer);
     return reader->label != PROTO_REQUIRED ||
            comparison_refuse(
                c, "REQUIRED_FIELD_ADDED",

@@ -104,6 +104,15 @@ static const struct {
     {"timestamp-micros",                "timestamp-millis",                 "backward forward"        },
     {"int32 a = 1;",                    "oneof o { string a = 1; }",        "backward forward"        },
     {"oneof o { int32 a = 1; }",        "oneof p { string a = 1; }",        "backward forward"        },
+    {"int32 a = 1;",                    "M { int64 a",                      "forward"                 },
+    {"int32 a = 1;",                    "M { bool a",                       "backward"                },
+    {"sint32 a",                        "sint64 a",                         "forward"                 },
+    {"{ string a",                      "{ bytes a",                        "forward"                 },
+    {"fixed32 a",                       "sfixed32 a",                       "backward forward"        },
+    {"map<string, int32>",              "map<string, int64>",               "forward"                 },
+    {"M { int32 a",                     "repeated int32 a",                 "forward"                 },
+    {"optional string a",               "repeated string a",                "forward"                 },
+    {"M { N a",                         "repeated N a",                     "forward"                 },
     {"optional string a",               "required string a",                "backward"                },
     {"\"then\": {\"maxLength\": 9}",    "\"then\": {\"maxLength\": 1}",     "backward backwardLenient"},
     {"\"^s_\": {\"type\": \"string\"}", "\"^s_\": {\"type\": \"integer\"}",
@@ -163,7 +172,7 @@ static void check_pair(struct mem *mem, struct json_object *line, int number)
 static void test_verdicts(void **state)
 {
     assert_int_equal(each_line(GOLDEN "compatibility.jsonl", check_pair), 122);
-    assert_int_equal(differences, 16);
+    assert_int_equal(differences, 26);
 }
 
 static void test_given_verdicts(void **state)

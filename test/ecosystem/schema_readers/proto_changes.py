@@ -1,8 +1,6 @@
 """Random Protobuf files and changes to them. A message refers only to later ones, and the first is the one that is written."""
 SCALARS = ["int32", "int64", "uint32", "uint64", "bool", "sint32", "sint64", "fixed32", "sfixed32", "fixed64", "sfixed64", "float", "double",
            "string", "bytes"]
-WIDER = {("int32", "int64"), ("uint32", "int64"), ("uint32", "uint64"), ("sint32", "sint64"), ("E", "int32"), ("E", "int64"),
-         *(("bool", kind) for kind in ("int32", "int64", "uint32", "uint64"))}
 MESSAGES = ["A", "B", "C"]
 # What stands before a field's type. "map" gives it a key, and "o1" and "o2" are oneofs.
 FORMS = {2: ["optional", "optional", "required", "repeated", "map", "o1", "o2"], 3: ["", "", "optional", "repeated", "map", "o1", "o2"]}
@@ -47,21 +45,10 @@ def change(random, schema):
 
 
 def narrows(writer, reader):
-    """Whether the change is one of those that docs/reference/registry.md lists as accepted, although the reader cannot hold every value."""
-    def cannot_hold(kind, other):
-        if kind in ("string", "bytes"):
-            return (kind, other) == ("bytes", "string")
-        if kind == other == "E":
-            return reader["syntax"] == 2 and not set(writer["enum"]) <= set(reader["enum"])
-        return kind != other and (kind, other) not in WIDER
-
-    for name, fields in writer["messages"].items():
-        for number, field in fields.items():
-            target = reader["messages"][name].get(number)
-            if target and (cannot_hold(field["type"], target["type"]) or (field["form"] == "map" and cannot_hold(field["key"], target["key"]))
-                           or (field["form"] == "repeated" and target["form"] != "repeated")):
-                return True
-    return False
+    """Whether a proto2 enum loses a value, which docs/reference/registry.md lists as accepted."""
+    is_used = any(field["type"] == "E" == reader["messages"][name].get(number, {}).get("type")
+                  for name, fields in writer["messages"].items() for number, field in fields.items())
+    return is_used and reader["syntax"] == 2 and not set(writer["enum"]) <= set(reader["enum"])
 
 
 def oneofs(fields):

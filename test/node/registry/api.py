@@ -31,6 +31,27 @@ def test_lists():
         assert registry.raw("DELETE", "/contexts/.lab")[0] == 204 and registry.get("/contexts") == ["."]
 
 
+def test_a_protobuf_field_must_hold_every_written_value():
+    def body(field, syntax):
+        return {"schemaType": "PROTOBUF", "schema": f'syntax = "proto{syntax}"; message M {{ {field} a = 1; }} enum E {{ Z = 0; }}'}
+
+    wider = [("int32", "int64"), ("uint32", "int64"), ("uint32", "uint64"), ("sint32", "sint64"), ("bool", "uint32"), ("bool", "E"), ("E", "int64"),
+             ("string", "bytes"), ("map<int32, bool>", "map<int64, bool>"), ("string", "repeated string"), ("M", "repeated M"), ("int32", "repeated int32")]
+    unrelated = [("int32", "uint32"), ("int32", "uint64"), ("int64", "uint64"), ("fixed32", "sfixed32"), ("fixed64", "sfixed64"), ("E", "uint32")]
+    cases = [*((*pair, 3, True, False) for pair in wider), *((*pair, 3, False, False) for pair in unrelated),
+             ("E", "int32", 3, True, True), ("optional E", "optional int32", 2, True, False)]
+    with RegistryNode() as node:
+        registry = node.registry
+        for number, (one, other, syntax, *verdicts) in enumerate(cases):
+            for side, (old, new) in enumerate([(one, other), (other, one)]):
+                path = f"/subjects/s{number}-{side}/versions"
+                registry.ok("POST", path, body(old, syntax))
+                if verdicts[side]:
+                    registry.ok("POST", path, body(new, syntax))
+                else:
+                    assert "use a new field number" in registry.refused(40901, "POST", path, body(new, syntax)), (old, new)
+
+
 def test_levels_metadata_and_groups():
     with RegistryNode() as node:
         registry = node.registry
