@@ -20,7 +20,7 @@ const VERSIONS = {
   CreateTopics: 7, DeleteTopics: 5, ListOffsets: 7, Produce: 9, FindCoordinator: 3, ListGroups: 5,
   DeleteGroups: 2, ListTransactions: 0, DescribeTransactions: 0, DescribeAcls: 3, CreateAcls: 3, DeleteAcls: 3,
   DeleteRecords: 2, OffsetCommit: 8, OffsetDelete: 0, AlterShareGroupOffsets: 0, DeleteShareGroupOffsets: 0,
-  DescribeGroups: 5, DescribeClientQuotas: 1, AlterClientQuotas: 1,
+  DescribeGroups: 5, DescribeClientQuotas: 1, AlterClientQuotas: 1, InitProducerId: 4,
 };
 /** @typedef {keyof typeof VERSIONS} Api */
 

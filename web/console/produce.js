@@ -1,5 +1,5 @@
 // Producing, resending and downloading records.
-import { TIMEOUT_MS, bytesOf, call, check, errorNames, isDenied, kafka, metadata, sum } from "./api.js";
+import { TIMEOUT_MS, bytesOf, call, check, errorNames, isDenied, kafka, metadata, sleep, sum } from "./api.js";
 import { FORMATS, indentJson, isJson, textOf } from "./fields.js";
 import { Export, wholeRecord } from "./search.js";
 import { area, choice, count, dialog, field, form, go, h, notice, pairs, save, size, url } from "./ui.js";
@@ -12,6 +12,7 @@ const RESEND_BYTES = 1.4e6; // As base64, it must fit the 2 MiB of a call.
 const BATCH_BYTES = 256e3;
 const FIELD_OVERHEAD_BYTES = 50; // In the JSON of a call.
 const DOWNLOAD_BYTES = 256e6;
+const PRODUCER_ATTEMPTS = 20;
 const PLAIN = "Text, stored as it is";
 const [KEEP_KEYS, SAME_NUMBER, BY_KEY] = ["The key's partition", "Same number", "By key, as the Java producer"];
 /** The leader may have appended the batch before it returned one of these. */
@@ -33,6 +34,18 @@ const recordCount = (number) => (number === 1 ? "1 record" : `${count(number)} r
 export const recordUrl = (id, { partition, offset, transaction }, open = false) =>
   url("topic", { id, record: `${partition}-${offset}`, ...(transaction && { isolation: "read_uncommitted" }), ...(open && { open: "on" }) });
 
+/** The id and epoch of a new idempotent producer. Empty if the broker gives none; then Produce reports any missing permission. @returns {Promise<Message>} */
+async function newProducer(attempt = 1) {
+  try {
+    const { producerId, producerEpoch } = await kafka("InitProducerId", { transactionalId: null, transactionTimeoutMs: TIMEOUT_MS });
+    return { producerId, producerEpoch };
+  } catch (error) {
+    if (attempt === PRODUCER_ATTEMPTS || !String(error).includes("COORDINATOR_LOAD_IN_PROGRESS")) return {};
+    await sleep(100);
+    return newProducer(attempt + 1);
+  }
+}
+
 /** The partition's response, or `lost` with the reason. @param {Partition[]} partitions @param {number} index @param {Message} batch @returns {Promise<Message>} */
 async function produce(partitions, index, batch) {
   const partition = partitions[index];
@@ -44,11 +57,14 @@ async function produce(partitions, index, batch) {
   });
 }
 
-/** The first offset. @param {Message} result Of produce(). @param {string} what @returns {number} */
-function stored(result, what) {
-  const name = errorNames[result.errorCode];
-  if (result.lost === undefined && !UNCERTAIN.includes(name)) return check(result).baseOffset;
-  throw new Error(`${what} may have been stored, so look at the topic before you try again. There was no confirmation: ${result.lost ?? name}`);
+/** @param {Message} result Of produce(). */
+const isUncertain = (result) => result.lost !== undefined || UNCERTAIN.includes(errorNames[result.errorCode]);
+
+/** The first offset. @param {Message} result Of produce(). @param {Message} batch @param {string} what @returns {number} */
+function stored(result, batch, what) {
+  if (!isUncertain(result)) return check(result).baseOffset;
+  const advice = batch.idempotent ? ". Trying again in this dialog stores nothing twice" : ", so look at the topic before you try again";
+  throw new Error(`${what} may have been stored${advice}. There was no confirmation: ${result.lost ?? errorNames[result.errorCode]}`);
 }
 
 /** The choice between a schema and plain text. @param {string} label @param {string} part @param {Message} [found] */
@@ -77,6 +93,8 @@ export function produceDialog(topic) {
   });
   lookup.catch((error) => encodings.append(notice(error)));
   let accepted = "";
+  /** By the form's values, the batches that may have been stored. @type {Map<string, {batch: Message, partition: number}>} */
+  const unconfirmed = new Map();
   dialog("Produce a record", form([
     field("Key", "key", { placeholder: "null" }), area("Value", "value"), field("Null value (tombstone)", "tombstone", { type: "checkbox" }), encodings,
     area("Headers, one NAME=VALUE per line", "headers"), field("Partition", "partition", { type: "number", min: "0", placeholder: "By key, as the Java producer" }),
@@ -85,14 +103,17 @@ export function produceDialog(topic) {
     const schemas = await lookup;
     const record = { topic, ...encoding("key", values.key || null, values, schemas.key),
       ...encoding("value", values.tombstone ? null : values.value, values, schemas.value), headers: pairs(values.headers) };
-    const batch = await call("batch", record);
+    const earlier = unconfirmed.get(JSON.stringify(values));
+    const batch = earlier?.batch ?? await call("batch", { ...record, ...await newProducer(), sequence: 0 });
     if (batch.warning && accepted !== JSON.stringify(record)) {
       accepted = JSON.stringify(record);
       throw new Error(`Nothing was produced yet: ${batch.warning}. Choose Produce again to accept that.`);
     }
     const partitions = await partitionsOf(topic);
-    const partition = values.partition ? Number(values.partition) : (values.key ? batch.hash : Date.now()) % partitions.length;
-    go(recordUrl(topic, { partition, offset: stored(await produce(partitions, partition, batch), "The record") }));
+    const partition = earlier?.partition ?? (values.partition ? Number(values.partition) : (values.key ? batch.hash : Date.now()) % partitions.length);
+    const result = await produce(partitions, partition, batch);
+    if (isUncertain(result)) unconfirmed.set(JSON.stringify(values), { batch, partition });
+    go(recordUrl(topic, { partition, offset: stored(result, batch, "The record") }));
   }));
 }
 
@@ -166,6 +187,12 @@ class Resending {
   queue = [];
   sent = 0;
   firstUrl = "";
+  /** @type {Message | undefined} */
+  #producer;
+  /** The next sequence number of each partition. @type {Map<number, number>} */
+  #sequences = new Map();
+  /** The broker recognizes a repeated batch only if it has as many records and the same partition. @type {{index: number, items: Item[]} | undefined} */
+  #unconfirmed;
 
   /** @param {string} from @param {string} to @param {Source} source */
   constructor(from, to, source) {
@@ -179,13 +206,19 @@ class Resending {
     const [{ partition, offset }] = items;
     const first = `Offset ${offset} of partition ${partition}`;
     if (bytesIn(items[0]) > RESEND_BYTES) throw new Error(`${first} is over the limit of ${size(RESEND_BYTES)}. Download it for dohle produce.`);
-    const result = await produce(partitions, index, await call("copies", { records: items.map(({ key, value, headers }) => ({ key, value, headers })) }));
+    this.#producer ??= await newProducer();
+    const sequence = this.#sequences.get(index) ?? 0;
+    const batch = await call("copies", { ...this.#producer, sequence, records: items.map(({ key, value, headers }) => ({ key, value, headers })) });
+    const result = await produce(partitions, index, batch);
+    if (isUncertain(result)) this.#unconfirmed = { index, items };
     if (items.length > 1 && DIVISIBLE.includes(errorNames[result.errorCode])) {
       for (const half of [items.slice(0, items.length >> 1), items.slice(items.length >> 1)]) await this.#send(partitions, index, half);
       return;
     }
-    const base = stored(result, items.length > 1 ? `The next ${recordCount(items.length)}` : first);
+    const base = stored(result, batch, items.length > 1 ? `The next ${recordCount(items.length)}` : first);
     const done = new Set(items);
+    this.#unconfirmed = undefined;
+    if (batch.idempotent) this.#sequences.set(index, sequence + items.length);
     this.firstUrl ||= recordUrl(this.to, { partition: index, offset: base });
     this.queue = this.queue.filter((item) => !done.has(item));
     this.sent += items.length;
@@ -195,6 +228,7 @@ class Resending {
   async run(rule, wanted, changed) {
     const partitions = await partitionsOf(this.to);
     const source = { total: (await partitionsOf(this.from)).length, same: this.from === this.to };
+    if (this.#unconfirmed) await this.#send(partitions, this.#unconfirmed.index, this.#unconfirmed.items).finally(changed);
     while (wanted() && (this.queue.length || !this.source.done)) {
       if (!this.queue.length) {
         this.queue = (await this.source.next({ whole: true }, wanted))?.records ?? [];

@@ -16,7 +16,7 @@ const NEEDS = {
   DescribeTransactions: "Describe", DescribeAcls: "Describe", CreateAcls: "Alter", DeleteAcls: "Alter", DeleteRecords: "Delete",
   OffsetCommit: "Read", OffsetDelete: { group: "Delete", topic: "Read" }, AlterShareGroupOffsets: "Read",
   DeleteShareGroupOffsets: { group: "Delete", topic: "Read" }, DescribeClientQuotas: "DescribeConfigs", AlterClientQuotas: "AlterConfigs",
-  DescribeUserScramCredentials: "Describe", AlterUserScramCredentials: "Alter", CreatePartitions: "Alter",
+  DescribeUserScramCredentials: "Describe", AlterUserScramCredentials: "Alter", CreatePartitions: "Alter", InitProducerId: "Write",
   search: "Read", health: "Describe", problems: "Describe", topics: "Describe", load: "Describe", groups: "Describe", "plan-reset": "Describe",
   "plan-deletion": "Describe", "plan-config": "DescribeConfigs", moves: "Describe and DescribeConfigs", connections: "Describe",
 };

@@ -22,7 +22,7 @@ static const char allowed[] =
     "OffsetFetch,DescribeShareGroupOffsets,DeleteGroups,ListTransactions,DescribeTransactions,"
     "DescribeAcls,CreateAcls,DeleteAcls,DeleteRecords,OffsetCommit,OffsetDelete,"
     "AlterShareGroupOffsets,DeleteShareGroupOffsets,DescribeClientQuotas,AlterClientQuotas,"
-    "ListPartitionReassignments";
+    "ListPartitionReassignments,InitProducerId";
 
 static bool open_tls(struct web_call *call)
 {

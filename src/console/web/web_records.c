@@ -120,6 +120,21 @@ static bool read_record(struct web_call *call, struct json_object *object, struc
     return read_pair(call, object, &out->key, &out->value);
 }
 
+/* Without a producer id, the batch is not idempotent. */
+static bool read_producer(struct web_call *call, struct batch_build_options *out)
+{
+    int64_t id = web_integer(call->input, "producerId", BATCH_NO_PRODUCER);
+    int32_t epoch = web_number(call->input, "producerEpoch");
+    int32_t sequence = web_number(call->input, "sequence");
+    if (id == BATCH_NO_PRODUCER) return true;
+    if (id < 0 || epoch < 0 || epoch > INT16_MAX || sequence < 0)
+        return console_fail(call->http, 400, "invalid producerId, producerEpoch or sequence");
+    out->producer_id = id;
+    out->producer_epoch = (int16_t)epoch;
+    out->base_sequence = sequence;
+    return true;
+}
+
 static bool put_batch(struct web_call *call,
                       const struct record_input *records,
                       size_t count,
@@ -128,14 +143,17 @@ static bool put_batch(struct web_call *call,
     struct batch_build build;
     struct sink sink;
     struct view batch;
+    struct batch_build_options options = batch_build_plain;
+    if (!read_producer(call, &options)) return false;
     sink_init(&sink, &call->http->mem, BATCH_BYTES);
-    batch_build_begin(&build, NULL, &sink, &batch_build_plain);
+    batch_build_begin(&build, NULL, &sink, &options);
     for (size_t i = 0; i < count; i++)
         batch_build_add(&build, &records[i]);
     enum record_fault fault = batch_build_finish(&build, -1, &batch);
     if (fault == RECORD_OK)
         JSON_LINE(call->out, JSON_UINT("hash", hash_of(records->key)),
                   JSON_BASE64("records", batch),
+                  JSON_BOOL("idempotent", options.producer_id != BATCH_NO_PRODUCER),
                   JSON_IF(warning[0] != '\0', JSON_TEXT("warning", warning)));
     sink_free(&sink);
     return fault == RECORD_OK || console_fail(call->http, 500, "%s", record_fault_text(fault));

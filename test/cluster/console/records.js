@@ -262,19 +262,41 @@ async function wholeResult() {
   assert.deepEqual(consume("replayed").map(({ key }) => key).sort(), keysOf(0, 12000).sort());
 }
 
-async function lostResponse() {
-  create("unsure", 1);
-  await open("topic", { id: "unsure" });
+/** The broker handles these Produce requests, counted from 1, but the page gets no response. */
+async function loseResponses(...numbers) {
+  let number = 0;
+  await page.unroute("**/console/api/kafka");
   await page.route("**/console/api/kafka", async (route) => {
-    if (!route.request().postData().includes('"api":"Produce"')) return route.continue();
+    if (!route.request().postData().includes('"api":"Produce"') || !numbers.includes(++number)) return route.continue();
     await route.fetch();
     return route.abort();
   });
+}
+
+async function lostResponse() {
+  create("unsure", 7);
+  await open("topic", { id: "unsure" });
+  await loseResponses(1);
   await click("Produce a record");
   await submit({ value: "once" }, "Produce");
   await see("The record may have been stored", "dialog");
+  assert.equal(consume("unsure").length, 1);
+  await leave(() => click("Produce"));
   await page.unroute("**/console/api/kafka");
   assert.equal(consume("unsure").length, 1);
+}
+
+/** A batch holds two of these records. The retry has another rule, which gives the keys other partitions. */
+async function resendAfterLostResponse() {
+  const keys = range(6).map((i) => `key-${i}`);
+  create("heavy", 1, keys.map((key) => ({ key, value: "v".repeat(100000) })));
+  create("once", 5);
+  await loseResponses(2);
+  await resendAll("heavy", 6, { form: { topic: "once", partitioning: { label: "Same number" } } });
+  await see("The next 2 records may have been stored", "dialog");
+  await leave(() => submit({ partitioning: { label: "By key, as the Java producer" } }, "Send the remaining 4"));
+  await page.unroute("**/console/api/kafka");
+  assert.deepEqual(consume("once").map(({ key }) => key).sort(), keys);
 }
 
 async function binaryKeys() {
@@ -291,4 +313,4 @@ async function binaryKeys() {
 
 process.env.DOHLE_STEPS &&= `prepare,${process.env.DOHLE_STEPS}`;
 await walk(prepare, unevenPartitions, wholeRange, spellings, links, readMore, progressAndStop, produceThenSearch, liveTail, deletedOffset,
-  resendKeepsKeys, resendAfterFailure, wholeResult, lostResponse, binaryKeys);
+  resendKeepsKeys, resendAfterFailure, wholeResult, lostResponse, resendAfterLostResponse, binaryKeys);
