@@ -92,10 +92,10 @@ bool registry_fail_problem(struct registry_call *call, const struct registry_pro
                          problem->error.message);
 }
 
-void registry_entry_validate(const struct registry_image *image,
-                             const struct registry_entry *entry,
-                             enum schemas_origin origin,
-                             struct registry_problem *problem)
+struct schemas_schema *registry_entry_parse_offline(const struct registry_image *image,
+                                                    const struct registry_entry *entry,
+                                                    enum schemas_origin origin,
+                                                    struct registry_problem *problem)
 {
     struct registry_sources sources;
     struct schemas_schema *schema = NULL;
@@ -104,8 +104,8 @@ void registry_entry_validate(const struct registry_image *image,
                              &entry->content);
     if (problem->status == SCHEMAS_OK)
         problem->status = schemas_parse(image->mem, &sources.input, &schema, &problem->error);
-    schemas_free(schema);
     arena_free(&sources.arena);
+    return schema;
 }
 
 bool registry_entry_parse(struct registry_call *call,

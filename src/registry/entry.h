@@ -50,11 +50,11 @@ MUST_USE bool registry_entry_parse(struct registry_call *call,
                                    struct schemas_schema **out,
                                    struct registry_problem *problem);
 
-/* The same verdict without a call, for an image that no other thread uses. */
-void registry_entry_validate(const struct registry_image *image,
-                             const struct registry_entry *entry,
-                             enum schemas_origin origin,
-                             struct registry_problem *problem);
+/* The same without a call, for an image that no other thread uses. */
+MUST_USE struct schemas_schema *registry_entry_parse_offline(const struct registry_image *image,
+                                                             const struct registry_entry *entry,
+                                                             enum schemas_origin origin,
+                                                             struct registry_problem *problem);
 
 /* Fails the call for a status other than SCHEMAS_OK. */
 bool registry_fail_problem(struct registry_call *call, const struct registry_problem *problem);

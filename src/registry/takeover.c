@@ -10,6 +10,8 @@
 #include "registry/settings.h"
 #include "text/view_text.h"
 
+#define OLDER_VERSION_CURE "delete that version, or choose a level that is not transitive"
+
 struct takeover {
     const struct node *node;
     char partition[METADATA_PATH_BYTES]; /* Its directory. */
@@ -57,26 +59,72 @@ static void report(const struct takeover *t,
         say_bytes(subject, name, sizeof(name)), reason, cure);
 }
 
-/* False: it has reported the subject. */
-static bool check_version(const struct takeover *t,
-                          const struct registry_version *version,
-                          enum schemas_origin origin,
-                          const char *cure)
+/* The caller frees the result. NULL: it has reported the subject. */
+static struct schemas_schema *parse_version(const struct takeover *t,
+                                            const struct registry_version *version,
+                                            enum schemas_origin origin,
+                                            const char *cure)
 {
     struct registry_entry entry = registry_entry_of(version);
     struct registry_problem problem;
     char reason[SCHEMAS_MESSAGE_BYTES + 40];
     char message[SCHEMAS_MESSAGE_BYTES];
-    registry_entry_validate(&t->image, &entry, origin, &problem);
-    if (problem.status == SCHEMAS_OK) return true;
+    struct schemas_schema *schema =
+        registry_entry_parse_offline(&t->image, &entry, origin, &problem);
+    if (problem.status == SCHEMAS_OK) return schema;
     (void)snprintf(reason, sizeof(reason), "version %d is invalid (%s)", entry.version,
                    say_bytes(view_of_string(problem.error.message), message, sizeof(message)));
     report(t, entry.subject, reason, cure);
+    return NULL;
+}
+
+/* False: it has reported the subject. */
+static bool check_change(const struct takeover *t,
+                         const struct registry_version *old,
+                         struct schemas_change change,
+                         struct view level)
+{
+    struct schemas_reasons reasons;
+    char reason[SCHEMAS_MESSAGE_BYTES + 80];
+    char message[SCHEMAS_MESSAGE_BYTES];
+    enum schemas_status status = SCHEMAS_OK;
+    change.direction = SCHEMAS_BACKWARD;
+    if (!view_contains(level, "FORWARD")) status = schemas_check(&change, &reasons);
+    change.direction = SCHEMAS_FORWARD;
+    if (status == SCHEMAS_OK && !view_contains(level, "BACKWARD"))
+        status = schemas_check(&change, &reasons);
+    if (status == SCHEMAS_OK) return true;
+    (void)snprintf(reason, sizeof(reason), "version %d is not compatible with the latest (%s)",
+                   old->number,
+                   say_bytes(view_of_string(reasons.items[0].message), message, sizeof(message)));
+    report(t, old->subject->by_name.key, reason, OLDER_VERSION_CURE);
     return false;
 }
 
+/* For a transitive level. With compatibility groups, it only parses the versions. */
+static void check_older_versions(const struct takeover *t,
+                                 const struct registry_version *latest,
+                                 const struct schemas_schema *schema,
+                                 const struct registry_settings *config,
+                                 struct view level)
+{
+    bool has_groups = !registry_config_value(config, VIEW("compatibilityGroup")).null;
+    bool lenient =
+        view_is(registry_config_value(config, VIEW("compatibilityPolicy")), "\"LENIENT\"");
+    struct schemas_change change = {.new_schema = schema,
+                                    .policy = lenient ? SCHEMAS_LENIENT : SCHEMAS_STRICT};
+    bool passes = true;
+    for (const struct registry_version *at = latest->older; passes && at != NULL; at = at->older) {
+        if (at->deleted) continue;
+        struct schemas_schema *old = parse_version(t, at, SCHEMAS_EXISTING, OLDER_VERSION_CURE);
+        change.old_schema = old;
+        passes = old != NULL && (has_groups || check_change(t, at, change, level));
+        schemas_free(old);
+    }
+}
+
 /* The next version is taken to be like the latest, so that one must pass as a new schema. The older
- * ones that the level compares it with must be readable. */
+ * ones that the level compares it with must be readable and compatible. */
 static void check_subject(const struct takeover *t, const struct registry_subject *subject)
 {
     struct view name = subject->by_name.key;
@@ -93,14 +141,13 @@ static void check_subject(const struct takeover *t, const struct registry_subjec
                "set defaultRuleSet and overrideRuleSet to null");
     } else if (registry_mode_in_scope(&t->image, name) == REGISTRY_FORWARD) {
         report(t, name, "its mode is FORWARD", "set another with `dohle schema mode`");
-    } else if (check_version(t, latest, validates ? SCHEMAS_NEW : SCHEMAS_EXISTING,
-                             "register a corrected version in the old registry first") &&
-               view_contains(level, "TRANSITIVE")) {
-        for (const struct registry_version *at = latest->older; at != NULL; at = at->older)
-            if (!at->deleted &&
-                !check_version(t, at, SCHEMAS_EXISTING,
-                               "delete that version, or choose a level that is not transitive"))
-                break;
+    } else {
+        struct schemas_schema *schema =
+            parse_version(t, latest, validates ? SCHEMAS_NEW : SCHEMAS_EXISTING,
+                          "register a corrected version in the old registry first");
+        if (schema != NULL && view_contains(level, "TRANSITIVE"))
+            check_older_versions(t, latest, schema, config, level);
+        schemas_free(schema);
     }
 }
 

@@ -66,7 +66,9 @@ def test_check_migration_lists_the_subjects_that_cannot_evolve():
     edition = {"schema": 'edition = "2023"; message M {}', "schemaType": "PROTOBUF"}
     plain = {"schema": proto + "message M {}", "schemaType": "PROTOBUF"}
     uses = {"schema": proto + 'import "m.proto"; message U { M m = 1; }', "schemaType": "PROTOBUF"}
+    widened = [{"schema": proto + f"message M {{ {kind} a = 1; }}", "schemaType": "PROTOBUF"} for kind in ("int32", "int64")]
     subjects = {
+        "widened": widened, "narrowed": widened[::-1], "full": widened, "narrowed-once": widened[::-1],
         "fine": [plain], "corrected": [edition, plain], "unvalidated": [{"schema": bad_name}], "deleted": [{**edition, "deleted": True}, plain],
         "refers": [{**uses, "references": [{"name": "m.proto", "subject": "fine", "version": 1}]}],
         "edition": [edition], ":.lab:name": [{"schema": bad_name}], "transitive": [edition, plain], "rules": [plain], "forward": [plain],
@@ -75,7 +77,8 @@ def test_check_migration_lists_the_subjects_that_cannot_evolve():
     with RegistryNode() as node:
         create_topic(node)
         produce(node, [*(schema_record(name, number, index, body.pop("schema"), **body) for index, (name, number, body) in enumerate(versions, 1)),
-                       *(setting_record("CONFIG", name, compatibilityLevel="BACKWARD_TRANSITIVE") for name in ("transitive", "deleted")),
+                       *(setting_record("CONFIG", name, compatibilityLevel="BACKWARD_TRANSITIVE") for name in ("transitive", "deleted", "widened", "narrowed")),
+                       setting_record("CONFIG", "full", compatibilityLevel="FULL_TRANSITIVE"),
                        setting_record("CONFIG", "unvalidated", validateNewSchemas=False), setting_record("MODE", "forward", mode="FORWARD"),
                        setting_record("CONFIG", "rules", defaultRuleSet={"domainRules": [{"name": "r"}]}), ("not a", "registry record")])
         node.stop()
@@ -83,7 +86,8 @@ def test_check_migration_lists_the_subjects_that_cannot_evolve():
         config.write_text(f"log.dirs={node.directory}\n")
         report = run_dohle("check", "migration", "--config", str(config)).stdout
         listed = {line.split('"')[1] for line in report.splitlines() if line.startswith("warning: Dohle's schema registry would refuse")}
-        assert listed == {"edition", ":.lab:name", "transitive", "rules", "forward", "type", "dangling"} and "Dohle can replace" in report, report
+        assert listed == {"edition", ":.lab:name", "transitive", "rules", "forward", "type", "dangling", "narrowed", "full"}, report
+        assert "Dohle can replace" in report, report
         config.unlink()
         node.start()
 
