@@ -33,6 +33,9 @@ static bool is_better(const struct replica_copy *a, const struct replica_copy *b
         return a->last_epoch > b->last_epoch;
     int64_t more = (a->end - missing_count(a)) - (b->end - missing_count(b));
     if (more != 0) return more > 0;
+    /* A leader skips only the lost offsets that it knows itself, and a new disk knows none. */
+    if (a->end == 0 && b->end == 0 && a->known_end != b->known_end)
+        return a->known_end > b->known_end;
     if (a->condition != b->condition) return a->condition < b->condition;
     return a->eligible && !b->eligible;
 }
