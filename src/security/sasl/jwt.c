@@ -252,21 +252,6 @@ bool jwt_has_audience(const struct jwt_validator *validator, const struct jwt *j
     return validator->audiences.size == 0;
 }
 
-/* At Auth0 and Cognito, users can enter another person's address, and can pass an ID token for the
- * console to any client. Access tokens, which have a scope, are accepted as in Kafka. */
-static bool has_unverified_email(const struct jwt_validator *validator, const struct jwt *jwt)
-{
-    if (!view_is(validator->subject_claim, "email") || validator->console_id.size == 0 ||
-        !jwt_has(jwt->claims, "aud", validator->console_id) ||
-        json_object_object_get_ex(jwt->claims, "scope", NULL) ||
-        json_object_object_get_ex(jwt->claims, "scp", NULL))
-        return false;
-    /* Cognito may send a string. */
-    const char *verified =
-        json_object_get_string(json_object_object_get(jwt->claims, "email_verified"));
-    return verified != NULL && strcmp(verified, "true") != 0;
-}
-
 static const char *validate_signed(const struct jwt_validator *validator, const struct jwt *jwt)
 {
     const char *error = jwks_verify(validator->keys, jwt);
@@ -279,8 +264,6 @@ static const char *validate_signed(const struct jwt_validator *validator, const 
         return "the typ or token_type claim is not Bearer; see oauth.check.access.token.type";
     if (!scopes_valid(json_object_object_get(jwt->claims, view_string(validator->scope_claim))))
         return "the scope claim has a blank or duplicate value";
-    if (has_unverified_email(validator, jwt))
-        return "the identity provider has not verified the email address";
     return jwt_has_audience(validator, jwt)
                ? NULL
                : "the aud claim is not in sasl.oauthbearer.expected.audience";

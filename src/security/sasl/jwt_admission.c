@@ -4,6 +4,7 @@
 #define REQUIRED_CLAIMS "dohle.oauthbearer.required.claims"
 #define REFUSE_LOCAL    "dohle.oauthbearer.refuse.local.users"
 #define SHARED_USERS    "dohle.oauthbearer.shared.users"
+#define ANY_EMAIL       "email_verified=true,email_verified=false to " REQUIRED_CLAIMS
 
 struct requirement {
     struct view claim, value;
@@ -31,6 +32,17 @@ static bool is_well_formed(struct view claims)
            !view_contains(claims, " #");
 }
 
+/* Required claims that name email_verified decide by themselves. */
+static bool checks_email(const struct jwt_validator *validator)
+{
+    struct requirement next;
+    for (struct view rest = config_list(validator->required_claims);
+         next_requirement(&rest, &next);)
+        if (view_is(next.claim, "email_verified")) return false;
+    return validator->keys != NULL && (view_is(validator->subject_claim, "email") ||
+                                       view_is(validator->strimzi.fallback_claim, "email"));
+}
+
 /* Most providers generate `sub`, but Okta puts a person's login name there. */
 static bool names_may_collide(const struct jwt_validator *validator)
 {
@@ -46,6 +58,10 @@ void jwt_admission_open(struct sasl_settings *settings, struct jwt_validator *ou
         (void)sasl_settings_fail(
             settings, REQUIRED_CLAIMS
             " must have the form NAME=VALUE,NAME=VALUE, without quotes or a comment");
+    if (settings->as_kafka && checks_email(out))
+        say(settings->say, SAY_WARN, SAY_IN_CONFIG,
+            "listener %s: unlike Kafka, Dohle refuses a token that names its user by an unverified email address; to admit such users, add " ANY_EMAIL,
+            settings->listener);
     out->names.shared = sasl_setting(settings, SHARED_USERS);
     if (view_contains(out->names.shared, ",User:") || view_contains(out->names.shared, ", User:"))
         (void)sasl_settings_fail(settings, SHARED_USERS
@@ -119,11 +135,25 @@ static bool has_any_value(const struct jwt_validator *validator,
     return false;
 }
 
+/* At many providers, users can enter another person's address. */
+static bool has_unverified_name(const struct jwt_validator *validator, const struct jwt *jwt)
+{
+    bool has_other_name = !view_is(validator->subject_claim, "email") &&
+                          jwt_string(jwt->claims, view_string(validator->subject_claim)).size > 0;
+    if (!checks_email(validator) || has_other_name || jwt_string(jwt->claims, "email").size == 0)
+        return false;
+    /* Cognito may send a string. */
+    json_object *verified = json_object_object_get(jwt->claims, "email_verified");
+    return verified != NULL && !is_value(verified, VIEW("true"));
+}
+
 const char *jwt_admit(const struct jwt_validator *validator,
                       const struct jwt *jwt,
                       struct arena *arena)
 {
     struct requirement next;
+    if (has_unverified_name(validator, jwt))
+        return "the identity provider has not verified the email address; verify it there, or add " ANY_EMAIL;
     if (validator->required_claims.size == 0) return NULL;
     for (struct view rest = config_list(validator->required_claims);
          next_requirement(&rest, &next);)

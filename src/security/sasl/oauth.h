@@ -84,7 +84,8 @@ bool jwt_find_claim(json_object *object, const char *path, json_object **out);
 /* Call it last, when the rest of the validator is set. */
 void jwt_admission_open(struct sasl_settings *settings, struct jwt_validator *out);
 
-/* Checks the required claims. The error is in the arena. */
+/* Checks the required claims, and that a name from `email` is verified.
+ * The error is in the arena. */
 const char *jwt_admit(const struct jwt_validator *validator,
                       const struct jwt *jwt,
                       struct arena *arena);

@@ -1,5 +1,6 @@
 """Single sign-on with the manual's settings for each provider. Only the hosts of its URLs are replaced."""
 import contextlib
+import re
 import sys
 import time
 from pathlib import Path
@@ -18,6 +19,7 @@ from services import LOGIN_TIMEOUTS, Key
 
 METADATA = "/console/api/kafka", '{"api": "Metadata", "version": 12, "request": "{}"}'
 ISSUER, AUDIENCE, KEYS = (f"sasl.oauthbearer.{name}" for name in ("expected.issuer", "expected.audience", "jwks.endpoint.url"))
+NO_SSO = {f"dohle.console.oidc.{name}": None for name in ("client.id", "client.secret", "redirect.url", "scope", "authorization.parameters")}
 
 
 @contextlib.contextmanager
@@ -73,8 +75,9 @@ def test_the_id_token_is_checked_at_the_login_and_at_each_renewal():
             wait_for("the session to end", lambda: client.send(*METADATA)[0] == 401)
 
 
-def test_a_kafka_client_cannot_use_an_id_token_with_an_unverified_email():
-    with console(hosted.Google, "Google", changes={AUDIENCE: f"kafka,{hosted.CLIENT_ID}"}) as (cluster, provider, _):
+@pytest.mark.parametrize("changes", [{}, NO_SSO], ids=["sso", "no_sso"])
+def test_a_kafka_client_cannot_use_a_token_with_an_unverified_email(changes):
+    with console(hosted.Google, "Google", changes={AUDIENCE: f"kafka,{hosted.CLIENT_ID}"} | changes) as (cluster, provider, _):
         def accepted(**changes):
             claims = {"iss": provider.issuer, "aud": hosted.CLIENT_ID, "sub": "1", "email": "bob@example.com", "hd": "example.com", "iat": int(time.time()),
                       "exp": int(time.time()) + 3600}
@@ -82,10 +85,21 @@ def test_a_kafka_client_cannot_use_an_id_token_with_an_unverified_email():
                 response = sasl.bearer(connection, provider.keys[0].sign(claims | changes))
                 return response["ErrorCode"] == 0 and not response["AuthBytes"]
 
-        assert accepted() and accepted(email_verified=True)
+        def restart(settings):
+            assert cluster[1].stop() == 0
+            cluster[1].settings = settings
+            cluster[1].start()
+
+        assert accepted() and accepted(email_verified=True) and accepted(email_verified="true")
         assert not accepted(aud="other") and not accepted(iss=provider.issuer + "/other")
-        assert accepted(email_verified=False, aud="kafka") and accepted(email_verified=False, scope="email")
+        assert not accepted(email_verified=False, aud="kafka") and not accepted(email_verified=False, scope="email")
         assert not accepted(email_verified=False) and not accepted(email_verified="false")
+
+        value, name = re.search(r"verify it there, or add (\S+) to ([\w.]+)", cluster[1].output(10**6)).groups()
+        restart({name: value})
+        assert accepted(email_verified=False) and accepted(email_verified=True)
+        restart({"sasl.oauthbearer.sub.claim.name": "sub"})
+        assert accepted(email_verified=False)
 
 
 def test_the_id_token_does_not_replace_an_invalid_token_for_the_listener():
