@@ -4,6 +4,7 @@
 #define REQUIRED_CLAIMS "dohle.oauthbearer.required.claims"
 #define REFUSE_LOCAL    "dohle.oauthbearer.refuse.local.users"
 #define SHARED_USERS    "dohle.oauthbearer.shared.users"
+#define UNENFORCED      "dohle.security.allow.unenforced"
 #define ANY_EMAIL       "email_verified=true,email_verified=false to " REQUIRED_CLAIMS
 
 struct requirement {
@@ -51,6 +52,34 @@ static bool names_may_collide(const struct jwt_validator *validator)
     return !view_is(validator->subject_claim, "sub") || validator->console_id.size > 0;
 }
 
+/* A service account of any Google Cloud project can get a token for any audience, and its address
+ * counts as verified. */
+static bool admits_strangers(const struct jwt_validator *validator)
+{
+    struct requirement next;
+    if (validator->keys == NULL) return false;
+    for (struct view rest = config_list(validator->required_claims);
+         next_requirement(&rest, &next);)
+        if (!config_list_has(VIEW("iss,aud,email_verified"), next.claim)) return false;
+    return view_is(validator->issuer, "https://accounts.google.com") ||
+           view_is(validator->issuer, "accounts.google.com") ||
+           view_contains(jwks_endpoint(validator->keys)->url, "://www.googleapis.com/oauth2/");
+}
+
+static void refuse_strangers(struct sasl_settings *settings, const struct jwt_validator *validator)
+{
+    bool allowed = false;
+    struct view waiver = settings->lookup(settings->context, VIEW(UNENFORCED));
+    if (!admits_strangers(validator) ||
+        (!waiver.null && config_parse_bool(waiver, &allowed) && allowed))
+        return;
+    (void)sasl_settings_fail(
+        settings,
+        "Google issues tokens for any audience to the service accounts of any company; set " REQUIRED_CLAIMS
+        "=hd=DOMAIN, or list your own service accounts there as email=ADDRESS; to start without this protection, set " UNENFORCED
+        "=true");
+}
+
 void jwt_admission_open(struct sasl_settings *settings, struct jwt_validator *out)
 {
     out->required_claims = sasl_setting(settings, REQUIRED_CLAIMS);
@@ -58,6 +87,7 @@ void jwt_admission_open(struct sasl_settings *settings, struct jwt_validator *ou
         (void)sasl_settings_fail(
             settings, REQUIRED_CLAIMS
             " must have the form NAME=VALUE,NAME=VALUE, without quotes or a comment");
+    refuse_strangers(settings, out);
     if (settings->as_kafka && checks_email(out))
         say(settings->say, SAY_WARN, SAY_IN_CONFIG,
             "listener %s: unlike Kafka, Dohle refuses a token that names its user by an unverified email address; to admit such users, add " ANY_EMAIL,
@@ -169,13 +199,7 @@ struct sasl_name_rules sasl_profile_name_rules(const struct sasl_profile *profil
     return profile->oauth != NULL ? profile->oauth->names : (struct sasl_name_rules){0};
 }
 
-/* A service account of any Google Cloud project can get a token for any audience. */
 bool sasl_profile_admits_strangers(const struct sasl_profile *profile)
 {
-    const struct jwt_validator *validator = profile->oauth;
-    if (validator == NULL || validator->keys == NULL || validator->required_claims.size > 0)
-        return false;
-    return view_is(validator->issuer, "https://accounts.google.com") ||
-           view_is(validator->issuer, "accounts.google.com") ||
-           view_contains(jwks_endpoint(validator->keys)->url, "://www.googleapis.com/oauth2/");
+    return profile->oauth != NULL && admits_strangers(profile->oauth);
 }

@@ -17,6 +17,7 @@ from services import claims
 from test_providers import AUDIENCE, ISSUER, METADATA, console, sign_on
 
 REQUIRED, REFUSE, SHARED = (f"dohle.oauthbearer.{name}" for name in ("required.claims", "refuse.local.users", "shared.users"))
+UNENFORCED = "dohle.security.allow.unenforced"
 LOGIN = [f"-X{option}" for option in ("security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", "sasl.username=admin", f"sasl.password={PASSWORD}")]
 
 
@@ -105,8 +106,23 @@ def test_local_names_are_refused_by_default_where_people_choose_theirs(mock, hea
         assert admits("admin") and not admits("guest")
 
 
+def test_a_node_does_not_start_if_any_service_account_could_log_in():
+    """The issuer is only compared with the tokens' here. The keys come from the mock."""
+    with console(hosted.Google, "Google", changes={ISSUER: "https://accounts.google.com"}) as (cluster, provider, _):
+        node, own = cluster[1], "app@own.iam.gserviceaccount.com"
+        restart(node, {REQUIRED: f"email_verified=true,email={own}"})
+        for email in own, "app@other.iam.gserviceaccount.com":
+            token = token_of(provider, iss=cluster.settings[ISSUER], aud=hosted.CLIENT_ID, email=email, email_verified=True)
+            assert accepts(node.port, token) == (email == own)
+        assert node.stop() == 0
+        for value in "", "email_verified=true", f"aud={hosted.CLIENT_ID}":
+            errors = check_dohle("start", node.config, "--set", f"{REQUIRED}={value}", status=1).stderr
+            assert f"{REQUIRED}=hd=DOMAIN" in errors and f"{UNENFORCED}=true" in errors
+
+
 @pytest.mark.parametrize(("mock", "heading", "setting", "value", "more"), [
-    (hosted.Keycloak, "Keycloak", REFUSE, "false", {}), (hosted.Google, "Google", REQUIRED, None, {ISSUER: "https://accounts.google.com"})])
+    (hosted.Keycloak, "Keycloak", REFUSE, "false", {}),
+    (hosted.Google, "Google", REQUIRED, None, {ISSUER: "https://accounts.google.com", UNENFORCED: "true"})])
 def test_open_settings_work_with_a_warning(mock, heading, setting, value, more):
     """The issuer is only compared with the tokens' here. The keys come from the mock."""
     with console(mock, heading, changes=more) as (cluster, provider, _):
