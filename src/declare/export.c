@@ -3,6 +3,7 @@
 
 #include <yaml.h>
 
+#include "admin/tasks/coverage.h"
 #include "admin/tasks/topic_guard.h"
 #include "admin/zookeeper_mode.h"
 #include "core/acl/acl.h"
@@ -10,13 +11,19 @@
 #include "declare/document.h"
 #include "declare/steps.h"
 #include "gen/describe_client_quotas_request.h"
+#include "gen/describe_log_dirs_request.h"
 #include "gen/describe_user_scram_credentials_request.h"
+#include "gen/metadata_request.h"
+
+#define UNUSED_NAME  "dohle-access-check"
+#define UNLISTED_MAX 64 /* Topics in one request. The authorizer logs each denial. */
 
 struct exporter {
     struct declare_plan plan; /* Only for reading the cluster. */
     yaml_emitter_t yaml;
     yaml_event_t event;
     declare_pairs defaults; /* Those that have got their warning. */
+    struct view registry_topic;
     bool has_uncertain_replicas;
 };
 
@@ -163,23 +170,80 @@ static void put_topic(struct exporter *e, const struct topics_result *found)
     end_mapping(e);
 }
 
+static bool exports_topic(const struct exporter *e, struct view name)
+{
+    struct view rest = name;
+    return is_selected(e, name) && topic_guard_loss(name, e->registry_topic) == NULL &&
+           !view_skip(&rest, "__");
+}
+
+typedef DECLARE_LIST(struct metadata_request_metadata_request_topic) requested_topics;
+
+/* The log directories name all topics, if the user may describe the cluster. */
+static void add_unlisted_topics(struct exporter *e, requested_topics *topics)
+{
+    struct talk *talk = e->plan.talk;
+    struct describe_log_dirs_request all = {.topics.count = -1};
+    uint32_t count_max = topics->count + UNLISTED_MAX;
+    if (!talk_offers(talk, &wire_describe_log_dirs_request)) return;
+    const struct talk_call *calls =
+        talk_try_all(talk, &(struct talk_question){&wire_describe_log_dirs_request, &all, 4, NULL});
+    if (calls == NULL) declare_out_of_memory();
+    for (int32_t i = 0; i < talk->metadata->brokers.count; i++) {
+        const struct describe_log_dirs_response *listing = calls[i].response;
+        if (listing == NULL) continue;
+        declare_foreach (directory, listing->results)
+            declare_foreach (topic, directory->topics)
+                if (topics->count < count_max && exports_topic(e, topic->name) &&
+                    talk_find_topic(talk, topic->name) == NULL)
+                    DECLARE_ADD(e->plan.arena, *topics)->name = topic->name;
+    }
+}
+
+/* The metadata leaves out the topics that the user may not describe, but a request by name is
+ * denied. So is one for an unused name, unless the user may describe all names with its prefix. */
+static void refuse_hidden_topics(struct exporter *e)
+{
+    struct declare_plan *plan = &e->plan;
+    requested_topics topics = {0};
+    if (!coverage_may_be_restricted(plan->talk)) return;
+    if (exports_all(e)) DECLARE_ADD(plan->arena, topics)->name = VIEW(UNUSED_NAME);
+    declare_foreach (prefix, plan->declaration->prefixes)
+        DECLARE_ADD(plan->arena, topics)->name =
+            declare_format(plan->arena, "%.*s" UNUSED_NAME, VIEW_ARG(prefix->name));
+    add_unlisted_topics(e, &topics);
+    struct metadata_request request = {.topics.items = topics.items,
+                                       .topics.count = (int32_t)topics.count};
+    const struct metadata_response *response = talk_ask(
+        plan->talk, TALK_ANY, &(struct talk_question){&wire_metadata_request, &request, 9, NULL});
+    if (!declare_responded(plan, response != NULL)) return;
+    declare_foreach (topic, response->topics) {
+        if (topic->error_code != KAFKA_TOPIC_AUTHORIZATION_FAILED) continue;
+        declare_stop(plan, DECLARE_REFUSED, DECLARE_NO_PLACE,
+                     "this user may not describe all topics%s, so the file could be incomplete",
+                     exports_all(e) ? "" : " within --prefix");
+        declare_hint(
+            plan,
+            "give an administrator's login with -F FILE, or a --prefix whose topics this user may all describe, or add --skip topics --skip schemas");
+        return;
+    }
+}
+
 static void put_topics(struct exporter *e)
 {
     struct declare_plan *plan = &e->plan;
     declare_names names = {0};
     if (!declare_fetch_replicas(plan)) return;
-    struct view registry = topic_guard_registry_topic(plan->talk);
-    declare_foreach (topic, plan->talk->metadata->topics) {
-        struct view rest = topic->name;
-        if (is_selected(e, topic->name) && !topic->is_internal &&
-            topic_guard_loss(topic->name, registry) == NULL && !view_skip(&rest, "__"))
+    e->registry_topic = topic_guard_registry_topic(plan->talk);
+    declare_foreach (topic, plan->talk->metadata->topics)
+        if (!topic->is_internal && exports_topic(e, topic->name))
             *DECLARE_ADD(plan->arena, names) = topic->name;
-    }
     declare_topic_results results = declare_fetch_configs(plan, &names);
     begin_mapping(e, VIEW("topics"), YAML_BLOCK_MAPPING_STYLE);
     declare_foreach (found, results)
         put_topic(e, found);
     end_mapping(e);
+    if (declare_is_ok(plan)) refuse_hidden_topics(e);
 }
 
 /* ---- schemas --------------------------------------------------------------------------------- */
@@ -251,6 +315,10 @@ static subject_list fetch_subjects(struct exporter *e)
 static void put_schemas(struct exporter *e)
 {
     if (e->plan.options.registry == NULL) return;
+    /* Dohle's registry hides a subject with its topic. */
+    if (declare_skips(&e->plan, DECLARE_TOPICS) && declare_fetch_metadata(&e->plan) &&
+        talk_is_dohle(e->plan.talk))
+        refuse_hidden_topics(e);
     subject_list subjects = fetch_subjects(e);
     if (subjects.count == 0) return;
     begin_mapping(e, VIEW("schemas"), YAML_BLOCK_MAPPING_STYLE);

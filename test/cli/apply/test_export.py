@@ -3,8 +3,8 @@ import re
 
 import pytest
 import topic_calls
-from applying import NOTHING, apply, export
-from dohle import check_dohle, until
+from applying import AUTHORIZER, NOTHING, apply, export
+from dohle import Node, check_dohle, free_port, run_dohle, until
 from fault_server import started
 from nodes import Cluster
 
@@ -52,3 +52,36 @@ def test_an_export_names_the_defaults_that_it_lacks(server):
         apply(other, done.stdout)
         other.dohle(command)
         until(lambda: re.search(r"retention.ms\W+-1", other.dohle("config describe --topic a")))
+
+
+def test_no_export_lacks_a_topic_that_is_hidden_from_its_user():
+    def as_alice(*words):
+        login = ["security.protocol=SASL_PLAINTEXT", "sasl.mechanism=SCRAM-SHA-512", "sasl.username=alice", "sasl.password=first secret"]
+        return run_dohle(*words, "-b", secured, "--timeout", 60, *(word for item in login for word in ("-X", item)))
+
+    def grant(acl, visible):
+        apply(node, f"acls: [{{principal: 'User:alice', {acl}}}]")
+        until(lambda: as_alice("topic", "list").stdout.count(".") == visible)
+
+    def exported(*options):
+        done = as_alice("export", "--skip", "schemas", "--skip", "users", "--skip", "quotas", "--skip", "acls", *options)
+        if done.returncode != 0:
+            assert (done.returncode, done.stdout) == (1, "") and "may not describe all topics" in done.stderr
+            return None
+        return re.findall(r"^  (\S+):$", done.stdout, re.MULTILINE)
+
+    secured = f"127.0.0.1:{free_port()}"
+    node = Node(AUTHORIZER | {"sasl.enabled.mechanisms": "SCRAM-SHA-512"})
+    node.settings["listeners"] += f",SASL_PLAINTEXT://{secured}"
+    with node:
+        apply(node, "{topics: {hr.pay: , shop.a: , shop.b: }, users: {alice: {password-env: ALICE_PASSWORD}}}")
+        grant("allow: [describe, describe-configs], topic: shop., prefixed: true", visible=2)
+        assert exported() is None and exported("--prefix", "s") is None and exported("--prefix", "shop.", "--prefix", "hr.") is None
+        assert exported("--prefix", "shop.") == ["shop.a", "shop.b"] and exported("--skip", "topics") == []
+
+        grant("allow: describe, cluster: true", visible=2)
+        grant("allow: [describe, describe-configs], topic: '*'", visible=3)
+        assert exported() == ["hr.pay", "shop.a", "shop.b"]
+        grant("deny: all, topic: hr.pay", visible=2)
+        assert exported() is None and exported("--prefix", "shop.") == ["shop.a", "shop.b"]
+        assert "dohle-access-check" not in export(node, "--skip", "schemas")
