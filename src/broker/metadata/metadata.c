@@ -11,10 +11,12 @@
 #include "base/view_sort.h"
 #include "broker/broker.h"
 #include "broker/controller/controller.h"
+#include "broker/declared.h"
 #include "broker/metadata/failover_hints.h"
 #include "broker/metadata_listing.h"
 #include "broker/replica/isolation.h"
 #include "broker/security/auth.h"
+#include "broker/shard/rpc.h"
 #include "core/names.h"
 #include "gen/describe_cluster_request.h"
 #include "gen/describe_cluster_response.h"
@@ -160,13 +162,14 @@ struct metadata_cursor {
 static void metadata_partition(struct request *request,
                                const struct image_partition *in,
                                int32_t index,
+                               bool hides_leader,
                                struct metadata_response_metadata_response_partition *out)
 {
     wire_struct_defaults(&wire_metadata_response_metadata_response_partition_shape, out);
     struct image_ids replicas = image_list(in, IMAGE_REPLICAS), isr = image_list(in, IMAGE_ISR);
     int alive = request->version == 0 ? 1 : -1;
     out->partition_index = index;
-    out->error_code = leader_error(request, in->leader);
+    out->error_code = hides_leader ? KAFKA_LEADER_NOT_AVAILABLE : leader_error(request, in->leader);
     out->leader_id = out->error_code != KAFKA_NONE ? IMAGE_NO_LEADER : in->leader;
     out->leader_epoch = in->leader_epoch;
     out->replica_nodes.items = ids_of(request, replicas, alive, &out->replica_nodes.count);
@@ -260,6 +263,8 @@ static bool metadata_partitions(struct request *request, struct metadata_cursor 
         cursor->partition_count = 0;
         return true;
     }
+    bool hides_leaders = declared_awaits_records(node_of(request->shard)->process, topic->name) &&
+                         !rpc_is_local(request);
     while (cursor->partition < cursor->partition_count && !slice_exhausted(request->shard)) {
         const struct image_partition *partition = image_partition(topic, cursor->partition);
         if (partition != NULL && image_list(partition, IMAGE_ISR).count > 1 &&
@@ -271,7 +276,7 @@ static bool metadata_partitions(struct request *request, struct metadata_cursor 
         }
         cursor->outdated |= isolation_hides(node_of(request->shard), partition);
         if (partition != NULL)
-            metadata_partition(request, partition, cursor->partition,
+            metadata_partition(request, partition, cursor->partition, hides_leaders,
                                &out->partitions.items[out->partitions.count++]);
         cursor->partition++;
         slice_spend(request->shard, 1);

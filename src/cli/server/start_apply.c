@@ -28,6 +28,13 @@
 #define RECHECKS_MAX    20
 #define WAITING         "creating the declared resources"
 
+/* Whether clients see the leaders of a declared topic before the node is ready. */
+enum topic_state : uint8_t {
+    TOPIC_SHOWN,
+    TOPIC_MISSING, /* They do not: this start or another one will write its first records. */
+    TOPIC_UNKNOWN, /* Not until there is a problem: it may be new, or have clients already. */
+};
+
 struct start_apply {
     struct start_apply_options options;
     struct process *process;
@@ -37,6 +44,7 @@ struct start_apply {
     struct start_client *client; /* NULL until the thread runs. */
     pthread_t thread;
     struct serde *first_serde;
+    _Atomic enum topic_state *topic_states; /* Of the required topics. */
 
     /* The first shard's. */
     struct declared declared;
@@ -60,6 +68,29 @@ static bool has_topic(struct declared *declared, struct view name)
 {
     const struct start_apply *apply = container_of(declared, struct start_apply, declared);
     return start_declarations_have_topic(apply->options.declarations, name);
+}
+
+static bool awaits_records(struct declared *declared, struct view name)
+{
+    const struct start_apply *apply = container_of(declared, struct start_apply, declared);
+    const struct declaration *required = &apply->options.declarations->required;
+    const struct declare_topic *topic = declaration_find_topic(required, name);
+    return topic != NULL && apply->topic_states[topic - required->topics.items] != TOPIC_SHOWN;
+}
+
+/* A node without earlier metadata cannot tell an old topic from one that a peer has just created.
+ */
+static void hide_leaders(struct start_apply *apply, const struct node *first)
+{
+    const struct declaration *required = &apply->options.declarations->required;
+    for (uint32_t i = 0; i < required->topics.count; i++) {
+        const struct declare_topic *topic = &required->topics.items[i];
+        if (topic->records.count == 0) continue;
+        if (image_topic(first->image, topic->name) == NULL)
+            apply->topic_states[i] = TOPIC_MISSING;
+        else if (first->process->disk_metadata_end == 0)
+            apply->topic_states[i] = TOPIC_UNKNOWN;
+    }
 }
 
 static bool lacks_topic(const struct image *image, const struct declaration *declaration)
@@ -147,6 +178,8 @@ static void show_problem(struct node *first, void *context)
     struct start_apply *apply = context;
     (void)snprintf(apply->declared.waiting_for, sizeof(apply->declared.waiting_for),
                    WAITING ": %.125s", apply->problem);
+    for (uint32_t i = 0; i < apply->options.declarations->required.topics.count; i++)
+        if (apply->topic_states[i] == TOPIC_UNKNOWN) apply->topic_states[i] = TOPIC_SHOWN;
     open_listeners(first, apply);
 }
 
@@ -155,7 +188,7 @@ static void succeed(struct node *first, void *context)
     struct start_apply *apply = context;
     if (apply->result == START_APPLY_FAILED) return;
     apply->result = START_APPLY_DONE;
-    first->process->declared = NULL;
+    declared_end(first->process);
     open_listeners(first, apply);
 }
 
@@ -391,14 +424,24 @@ struct start_apply *start_apply_new(struct process *process,
                                     const struct start_apply_options *options)
 {
     struct start_apply *apply = malloc(sizeof(*apply));
-    if (apply == NULL) return NULL;
+    void *states =
+        calloc(options->declarations->required.topics.count + 1, sizeof(enum topic_state));
+    if (apply == NULL || states == NULL) {
+        free(apply);
+        free(states);
+        return NULL;
+    }
     int32_t brokers = expect_brokers(options);
     *apply = (struct start_apply){
         .options = *options,
         .process = process,
         .log = options->settings->say,
         .expected_brokers = brokers,
-        .declared = {.has_topic = has_topic, .waiting_for = WAITING, .standalone = brokers <= 1},
+        .topic_states = states,
+        .declared = {.has_topic = has_topic,
+                     .awaits_records = awaits_records,
+                     .waiting_for = WAITING,
+                     .standalone = brokers <= 1},
         .result = START_APPLY_STOPPED,
         .declare = {.mode = DECLARE_CREATE_MISSING, .difference = &apply->difference}
     };
@@ -427,6 +470,7 @@ enum start_apply_result start_apply_run(struct start_apply *apply, struct serde 
     apply->first_serde = first_serde;
     apply->declare.replicas_max = apply->declared.standalone ? 1 : apply->options.test_nodes;
     apply->next_log_ms = clock_now_ms() + FIRST_LOG_MS;
+    hide_leaders(apply, apply->process->peers[0]);
     if (!start_thread(apply)) return START_APPLY_FAILED;
     while (apply->result == START_APPLY_STOPPED && is_running(apply))
         (void)node_turn_shard(apply->process, 0, INT64_MAX);
@@ -441,8 +485,9 @@ void start_apply_free(struct start_apply *apply)
         pthread_join(apply->thread, NULL);
         start_client_free(apply->client);
     }
-    apply->process->declared = NULL;
+    declared_end(apply->process);
     serde_free(apply->declare.registry);
     out_free(&apply->warnings);
+    free(apply->topic_states);
     free(apply);
 }

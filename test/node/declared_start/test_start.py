@@ -2,6 +2,7 @@
 import json
 import os
 import socket
+import subprocess
 import urllib.request
 
 import holds
@@ -11,8 +12,8 @@ from ipv6 import has_ipv6
 from kmsg import Connection
 from nodes import Cluster
 from starts import (
-    FILE, PRICES, SHAPES, Container, Server, ask_to_create, await_in_sync, containers, race_a_test_cluster, race_containers, shapes, values,
-    write)
+    FILE, PRICES, SHAPES, Container, Server, ask_to_create, await_in_sync, containers, partitions, race_a_test_cluster, race_containers, shapes,
+    values, write)
 
 ALONE = {name: (partitions, 1) for name, (partitions, _) in SHAPES.items()}
 SECURED = """\
@@ -67,6 +68,39 @@ def test_a_crash_during_the_first_records(tmp_path, partition):
             node.start().await_line()
             assert values(port) == PRICES
             node.stop()
+
+
+def test_an_early_producer_writes_after_the_first_records(tmp_path):
+    files, port = holds.Files(tmp_path / "holds"), free_port()
+    variables = {"KAFKA_LISTENERS": f"PLAINTEXT://127.0.0.1:{port}", "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR": "2",
+                 "DOHLE_DECLARE": write(tmp_path, FILE.replace("replicas: 3", "replicas: 1"))}
+    log, at = tmp_path / "producer", ["-b", f"127.0.0.1:{port}", "--timeout", "60"]
+    (tmp_path / "input").write_text("early\n")
+    with Container(variables | files.environment) as node, log.open("w") as errors, files.syncs("*/prices-0/*.log") as hold:
+        node.start()
+        hold.wait()
+        leaders = {name: {partition["LeaderId"] for partition in found} for name, found in partitions(port).items()}
+        assert leaders["prices"] == {-1} and -1 not in leaders["orders"]
+        options = "-Xdebug=metadata", "-Xenable.idempotence=false"  # A producer id needs a sync too.
+        with subprocess.Popen([DOHLE, "produce", "prices", tmp_path / "input", "-p", "1", *options, *at], stdout=errors, stderr=errors) as producer:
+            until(lambda: "prices with 3 partitions" in log.read_text() or producer.poll() is not None)
+            hold.release()
+            assert producer.wait() == 0, log.read_text()
+        node.await_line()
+        assert check_dohle("consume", "prices", "-p", "1", *at).stdout.split() == ["milk", "early"]
+
+
+def test_a_start_that_is_stuck_shows_the_leaders_of_an_older_topic(tmp_path):
+    port = free_port()
+    with Cluster(combined=["dohle"]) as cluster:
+        cluster.start().create_topic("prices", assignment=[[1]] * 3)
+        cluster_id = cluster.request("Metadata", 12, {"Topics": []})["ClusterId"]
+        with Container({"KAFKA_PROCESS_ROLES": "broker", "KAFKA_NODE_ID": "9", "KAFKA_LISTENERS": f"PLAINTEXT://127.0.0.1:{port}",
+                        "KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS": cluster[1].controller_address,
+                        "KAFKA_CONTROLLER_LISTENER_NAMES": "CONTROLLER", "CLUSTER_ID": cluster_id, "DOHLE_DECLARE": write(tmp_path)}) as node:
+            node.start()
+            until(lambda: "orders" in readiness(node).stdout)
+            assert {partition["LeaderId"] for partition in partitions(port)["prices"]} == {1}
 
 
 def test_a_node_that_lacks_brokers_serves_but_is_not_ready(tmp_path):
