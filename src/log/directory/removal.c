@@ -34,22 +34,35 @@ struct walk {
     int result;
 };
 
+/* Whether `suffix` consists of extensions that a segment's files get, such as ".log.swap". */
+static bool has_segment_extensions(const char *suffix)
+{
+    static const char *const extensions[] = {".log",      ".index",    ".timeindex",
+                                             ".txnindex", ".snapshot", ".deleted",
+                                             ".cleaned",  ".swap",     ".corrupt"};
+    if (*suffix == '\0') return false;
+    for (size_t size; *suffix != '\0'; suffix += size) {
+        bool is_known = false;
+        size = 1 + strcspn(suffix + 1, ".");
+        for (size_t i = 0; i < ARRAY_SIZE(extensions); i++)
+            is_known |= view_is(view_of(suffix, size), extensions[i]);
+        if (!is_known) return false;
+    }
+    return true;
+}
+
 /* Whether Dohle or Kafka gives a file in a partition directory this name. */
 static bool is_log_file(const char *name)
 {
     static const char *const names[] = {
         CHECKPOINT_EPOCHS,     PARTITION_METADATA_NAME,    PARTITION_STATE_NAME, LOSS_MARKER_NAME,
         MISSING_SEGMENTS_NAME, MISSING_SEGMENTS_COPY_NAME, VERIFIED_OFFSET_NAME};
-    static const char *const extensions[] = {".log",      ".index",   ".timeindex", ".txnindex",
-                                             ".snapshot", ".deleted", ".cleaned",   ".swap",
-                                             ".corrupt",  ".tmp"};
     int64_t base;
-    const char *extension = strrchr(name, '.');
     if (strlen(name) >= sizeof(struct segment_name)) return false;
-    if (extension != NULL && names_parse_segment_file(name, &base) != NULL)
-        for (size_t i = 0; i < ARRAY_SIZE(extensions); i++)
-            if (strcmp(extension, extensions[i]) == 0) return true;
+    const char *extension = strrchr(name, '.');
     bool temporary = extension != NULL && strcmp(extension, ".tmp") == 0;
+    const char *suffix = names_parse_segment_file(name, &base);
+    if (suffix != NULL) return temporary || has_segment_extensions(suffix);
     struct view stem = view_of(name, temporary ? (size_t)(extension - name) : strlen(name));
     for (size_t i = 0; i < ARRAY_SIZE(names); i++)
         if (view_is(stem, names[i])) return true;
