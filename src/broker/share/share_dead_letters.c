@@ -376,7 +376,8 @@ static void read_source(struct share_partition *p)
     struct tier_range remote;
     int result = tier_read_records(p->wait.replica, &read, &range, &remote);
     if (result == LOG_LATER) return;
-    if (result == -EIO && tier_read_is_remote(p->wait.replica, read.offset)) {
+    /* A remote segment may stay unreadable, and must not stop the partition for good. */
+    if (result == -EIO && !job->warned && tier_read_is_remote(p->wait.replica, read.offset)) {
         retry_later(job, "remote storage cannot be read");
         return;
     }
