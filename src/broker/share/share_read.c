@@ -3,6 +3,7 @@
 #include "broker/fetch_records.h"
 #include "broker/replica/replica_request.h"
 #include "broker/share/share_inside.h"
+#include "log/format/disk.h"
 #include "log/format/scan.h"
 #include "log/log_checked_read.h"
 #include "log/log_remote.h"
@@ -182,12 +183,12 @@ static int offer_all(struct pass *pass)
         if (found == SCAN_FAILED)
             result = scan_failure(&scan);
         else if (found == SCAN_BATCH && !scan_epoch_fits(&scan.header, &pass->range.epochs))
-            result = -EIO; /* Always retriable. */
+            result = -EBADMSG; /* Always retriable. */
         else if (found != SCAN_BATCH || !offer(pass, &scan.header, scan.at))
             result = LOG_E_DAMAGED;
         slice_spend(p->node->shard, 1);
     }
-    pass->range.suspect = result == LOG_E_DAMAGED || result == -EIO;
+    pass->range.suspect = result == LOG_E_DAMAGED || disk_is_unreadable(result);
     if (scan.error == -EAGAIN && result == LOG_LATER && pass->acquisition.records == 0) {
         pass->range.at_bytes = scan.window_at + scan.window_bytes; /* The first missing byte. */
         pass->range.size_bytes = (uint32_t)MIN(scan.end - pass->range.at_bytes, WARM_BYTES);
