@@ -154,7 +154,8 @@ int restore_log_open(struct restore_log *log,
 
 bool restore_log_set_start(struct restore_log *log, int64_t start)
 {
-    if (log->staged == NULL || start <= log->offset_first) return true;
+    /* Formats 0 and 1 have no leader epoch, so the epochs can begin above the log start offset. */
+    if (log->staged == NULL || log->has_old_formats || start <= log->offset_first) return true;
     const struct restore_staged *second = log->staged->next;
     if (start >= (second != NULL ? second->offset_first : log->offset_end)) return false;
     log->start = start;
@@ -295,6 +296,7 @@ int restore_log_append(struct restore_log *log,
                        struct view batch)
 {
     int result = add(log, header->base_offset, batch_last_offset(header) + 1, batch);
+    log->has_old_formats |= header->magic < 2;
     if (result != 0 || header->magic < 2) return result;
     uint8_t *copy = (uint8_t *)log->pending.text + log->pending.size_bytes - batch.size;
     log->max_timestamp_ms = MAX(log->max_timestamp_ms, header->max_timestamp);
@@ -357,6 +359,7 @@ static bool scan_staged(struct restore_log *log,
         if (first && !add_staged(log, header.base_offset, name)) return false;
         log->offset_end = next;
         log->size_bytes += batch_size(&header);
+        log->has_old_formats |= header.magic < 2;
         if (header.magic < 2) continue;
         log->max_timestamp_ms = MAX(log->max_timestamp_ms, header.max_timestamp);
         if (header.producer_id >= 0 && (header.attributes & BATCH_TRANSACTIONAL) != 0 &&

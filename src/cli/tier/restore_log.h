@@ -19,6 +19,7 @@ struct restore_log {
     struct disk_path path;            /* Of the partition's directory. */
     int64_t offset_first, offset_end; /* Both -1 while it is empty. */
     int64_t start;                    /* The log start offset, if it is above `offset_first`. */
+    bool has_old_formats;             /* Message formats 0 or 1. */
     uint64_t size_bytes;
     uint32_t reused;  /* Segments that an earlier run had staged. */
     uint32_t aborted; /* Transactions that restore_log_finish() has ended. */
