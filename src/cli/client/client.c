@@ -193,8 +193,8 @@ static bool settings_allow_idempotence(const struct client *client, const rd_kaf
            strcmp(client_conf_setting(client, conf, "message.send.max.retries", text), "0") != 0;
 }
 
-/* The library sends nothing until it has a producer id, and does not say why it has none. A cluster
- * that has no quorum, or denies IdempotentWrite, gives none. Returns the error code. */
+/* The library sends nothing until it has a producer id. But a cluster that has no quorum, or denies
+ * IdempotentWrite, can still take records without one. Returns the error code. */
 static int16_t probe_producer_id(struct talk *talk)
 {
     struct init_producer_id_request request;
@@ -212,11 +212,17 @@ static int16_t probe_producer_id(struct talk *talk)
 /* Without idempotence a retry can duplicate or reorder records. */
 static enum cli_exit set_idempotence(struct client *client, rd_kafka_conf_t *conf)
 {
+    int16_t error = KAFKA_NONE;
     if (client->idempotence == CLIENT_IDEMPOTENCE_OFF || !settings_allow_idempotence(client, conf))
         return CLI_OK;
-    if (client->idempotence == CLIENT_IDEMPOTENCE_PROBED)
-        client->producer_id_error = probe_producer_id(&client->talk);
-    return client_set(client, conf, "enable.idempotence", "true");
+    if (client->idempotence == CLIENT_IDEMPOTENCE_IF_AVAILABLE)
+        error = probe_producer_id(&client->talk);
+    if (error == KAFKA_NONE) return client_set(client, conf, "enable.idempotence", "true");
+    cli_warn(
+        client->cli,
+        "the cluster gave no producer id (%s), so a retry can store a record twice; -X enable.idempotence=true fails instead",
+        kafka_error_name(error));
+    return CLI_OK;
 }
 
 /* A broker recognizes duplicates of the last five batches of each partition, and librdkafka keeps

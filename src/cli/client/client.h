@@ -94,7 +94,7 @@ struct client_library {
 /* The default of enable.idempotence, unless another setting conflicts with it. */
 enum client_idempotence {
     CLIENT_IDEMPOTENCE_OFF,
-    CLIENT_IDEMPOTENCE_PROBED, /* On, and `producer_id_error` is set. */
+    CLIENT_IDEMPOTENCE_IF_AVAILABLE, /* Off if the cluster gives no producer id. */
     CLIENT_IDEMPOTENCE_ON
 };
 
@@ -114,7 +114,6 @@ struct client {
     void (*on_delivery)(rd_kafka_t *handle, const rd_kafka_message_t *message, void *opaque);
     /* Likewise, for a group. If client_starts_at_end(), it may set where assigned partitions begin. */
     void (*on_assignment)(struct client *client, rd_kafka_topic_partition_list_t *partitions);
-    int16_t producer_id_error; /* Why the cluster gave no producer id during client_open. */
     char reason[900]; /* The last connection error. */
 
     struct arena arena; /* For the command's own use. */

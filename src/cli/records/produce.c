@@ -448,7 +448,7 @@ static enum cli_exit open_producer(struct produce *produce, struct cli *cli)
     settings[count] = NULL;
     produce->client.defaults = defaults;
     produce->client.idempotence =
-        produce->format == PRODUCE_JSON ? CLIENT_IDEMPOTENCE_ON : CLIENT_IDEMPOTENCE_PROBED;
+        produce->format == PRODUCE_JSON ? CLIENT_IDEMPOTENCE_ON : CLIENT_IDEMPOTENCE_IF_AVAILABLE;
     produce->client.on_delivery = produce_on_delivery;
     enum cli_exit code = client_open(cli, RD_KAFKA_PRODUCER, settings, &produce->client);
     char text[CLIENT_SETTING_BYTES];
@@ -597,7 +597,6 @@ static int report_failure(struct produce *produce)
                          "records were not acknowledged, but may have been stored");
     if (produce->stalled) cli_hint(cli, "see `dohle cluster health`; --timeout sets the wait");
     if (produce->first_error == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE) hint_at_topic_limit(produce);
-    produce_hint_at_producer_id(produce);
     const char *hint = hint_for(produce->first_error);
     if (hint != NULL) cli_hint(cli, "%s", hint);
     return CLI_FAILED;

@@ -102,9 +102,6 @@ MUST_USE bool produce_add_header(struct produce *produce, struct record_header h
 /* librdkafka's delivery callback (produce_delivery.c). `opaque` is the `client` of a produce. */
 void produce_on_delivery(rd_kafka_t *handle, const rd_kafka_message_t *message, void *opaque);
 
-/* After a failure, says so if the cause may be that the cluster gives no producer id. */
-void produce_hint_at_producer_id(const struct produce *produce);
-
 /* Queues the records of failed first batches again, as far as the library has room. */
 void produce_retry(struct produce *produce);
 

@@ -1,6 +1,5 @@
 /* produce_delivery.c - counts the records that were stored, and those that failed. */
 #include "cli/records/produce.h"
-#include "gen/errors.h"
 
 /* The library sends a partition's next batch early only while at most so many records are in
  * flight. */
@@ -111,18 +110,4 @@ void produce_on_delivery(rd_kafka_t *handle, const rd_kafka_message_t *message, 
         produce_note_unavailable(produce, message->partition);
     }
     produce_count(produce, error, message->key_len + message->len);
-}
-
-void produce_hint_at_producer_id(const struct produce *produce)
-{
-    const struct client *client = &produce->client;
-    if (client->producer_id_error == KAFKA_NONE || produce->delivered > 0) return;
-    cli_hint(
-        client->cli,
-        "the cluster gave no producer id (%s); -X enable.idempotence=false writes without one, but a retry can then store a record twice",
-        kafka_error_name(client->producer_id_error));
-    if (client->producer_id_error == KAFKA_CLUSTER_AUTHORIZATION_FAILED)
-        cli_hint(
-            client->cli,
-            "a producer id needs the permission Write on a topic, or before Kafka 2.8 IdempotentWrite on the cluster");
 }

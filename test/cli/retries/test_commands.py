@@ -309,24 +309,23 @@ def test_produce_to_many_partitions_stores_each_record_once_and_in_order(fault: 
         assert sorted(stored, key=lambda record: record[0]) == sorted(stored)
 
 
-def test_produce_writes_without_a_producer_id_only_if_told_to() -> None:
+def test_only_plain_produce_continues_without_a_producer_id() -> None:
     with started("--topic t:1") as server:
         server.control("add api=InitProducerId error=CLUSTER_AUTHORIZATION_FAILED")
         command = "produce", "t", "-b", server.address, "--timeout", 60
-        assert "no producer id (CLUSTER_AUTHORIZATION_FAILED); -X enable.idempotence=false" in check_dohle(*command, input="a\n", status=1).stderr
+        assert "no producer id (CLUSTER_AUTHORIZATION_FAILED)" in check_dohle(*command, input="a\n").stderr
         check_dohle(*command, "-X", "enable.idempotence=true", input="b\n", status=1)
         check_dohle(*command, "-f", "json", input='{"value":"c"}\n', status=1)
-        check_dohle(*command, "-X", "enable.idempotence=false", input="d\n")
-        assert server.dohle("consume t") == "d\n"
+        assert server.dohle("consume t") == "a\n"
 
 
 @pytest.mark.parametrize("action", ["error=COORDINATOR_LOAD_IN_PROGRESS", "delay_ms=600000"])
 def test_produce_stops_waiting_for_a_producer_id(action: str) -> None:
-    """The short timeout may end a run early on a slow machine, so any run may be the one that gets the hint."""
+    """The short timeout may end a run early on a slow machine, so any run may be the one that succeeds."""
     with started("--topic t:1") as server:
         server.control(f"add api=InitProducerId {action}")
-        until(lambda: "no producer id" in check_dohle("produce", "t", "-b", server.address, "--timeout", 2, input="a\n", status=1).stderr)
-        assert server.dohle("consume t") == ""
+        done = until(lambda: (run := run_dohle("produce", "t", "-b", server.address, "--timeout", 2, input="a\n")).returncode == 0 and run)
+        assert "can store a record twice" in done.stderr
 
 
 @pytest.mark.parametrize("error", ["REQUEST_TIMED_OUT", "NOT_CONTROLLER"])
